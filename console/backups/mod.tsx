@@ -17,6 +17,7 @@ import {
   Notice,
   Page,
   plural,
+  type Responses,
   Select,
   Table,
   TextField,
@@ -24,43 +25,18 @@ import {
   useForm,
 } from "../ui/mod.ts";
 
-interface Summary {
-  readonly number: number;
-  readonly createdAtMs: number;
-  readonly topicCount: number;
-  readonly recordCount: number;
-  readonly bytes: number;
-  readonly notes: readonly string[];
-}
-
-interface Folder {
-  readonly name: string;
-  readonly numbers: readonly number[];
-  readonly latest: Summary | null;
-  readonly problem: string | null;
-}
-
-interface Job {
-  readonly action: keyof typeof TITLES;
-  readonly name: string;
-  readonly state: "running" | "done" | "failed" | "cancelled";
-  readonly phase: string;
-  readonly done: number;
-  readonly total: number;
-  readonly bytes: number;
-  readonly result: Summary | null;
-  readonly error: string | null;
-}
+type Job = NonNullable<Responses.LatestJob["job"]>;
+type Folder = Responses.BackupPage["folders"][number];
 
 const TITLES = { backup: "Backup", verify: "Verification", restore: "Restore" };
 const JOB = ["backup-job"];
 const JOB_REFRESH_MS = 1_000;
 
 export function Backups() {
-  const job = useData((signal) => api<{ job: Job | null }>("GET", JOB, { signal }), [], JOB_REFRESH_MS).data?.job;
+  const job = useData((signal) => api<Responses.LatestJob>("GET", JOB, { signal }), [], JOB_REFRESH_MS).data?.job;
   const isRunning = job?.state === "running";
   const loaded = useData(
-    (signal) => apiPages<{ directory: string | null; folders: Folder[] }>(["backups"], { signal }),
+    (signal) => apiPages<Responses.BackupPage>(["backups"], { signal }),
     [isRunning],
     null,
   );

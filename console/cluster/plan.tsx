@@ -13,6 +13,7 @@ import {
   Name,
   Notice,
   plural,
+  type Responses,
   Section,
   Table,
   useData,
@@ -53,15 +54,10 @@ const PLAN_COLUMNS: readonly Column<PlannedMove>[] = [
   { label: "To copy", cell: ({ bytes }) => formatBytes(bytes), isNumeric: true, width: 100, isSecondary: true },
 ];
 
-interface RunningMove extends AnyMove {
-  readonly totalBytes: number;
-  readonly copiedBytes: number;
-  readonly obstacle: string | null;
-}
+type RunningMove = Responses.Move;
 
 export function RunningMoves() {
-  type Page = { readonly moveCount: number; readonly totalBytes: number; readonly copiedBytes: number; readonly moves: RunningMove[] };
-  const loaded = useData((signal) => api<Page>("GET", ["moves"], { signal }), [], REFRESH_MS);
+  const loaded = useData((signal) => api<Responses.MovePage>("GET", ["moves"], { signal }), [], REFRESH_MS);
   const columns: Column<RunningMove>[] = [...COLUMNS, {
     label: "Progress",
     cell: (move) => move.obstacle === null ? <Progress {...move} /> : <Name>{move.obstacle}</Name>,

@@ -11,24 +11,16 @@ import {
   may,
   Name,
   Notice,
+  type Responses,
   Section,
   Table,
   useData,
 } from "../ui/mod.ts";
 import { REFRESH_MS } from "./plan.tsx";
 
-interface NodeVersion {
-  readonly id: number;
-  readonly version: string | null;
-  readonly levelMax: number | null;
-}
+type NodeVersion = Responses.VersionLevel["nodes"][number];
 
-interface VersionLevel {
-  readonly level: number;
-  readonly possibleLevel: number;
-  readonly risesInMs: number | null;
-  readonly nodes: readonly NodeVersion[];
-}
+type VersionLevel = Responses.VersionLevel;
 
 const COLUMNS: readonly Column<NodeVersion>[] = [
   { label: "Node", cell: ({ id }) => id, width: 125 },
@@ -85,8 +77,7 @@ function Raise({ level, onClose }: { readonly level: number; readonly onClose: (
 }
 
 function StopCheck({ id, onClose }: { readonly id: number; readonly onClose: () => void }) {
-  type Answer = { readonly obstacles: readonly { readonly message: string }[] };
-  const loaded = useData((signal) => api<Answer>("GET", ["stop-check"], { query: { node: id }, signal }), [id], REFRESH_MS);
+  const loaded = useData((signal) => api<Responses.StopCheck>("GET", ["stop-check"], { query: { node: id }, signal }), [id], REFRESH_MS);
   return (
     <Dialog title={`May node ${id} stop?`} onClose={onClose}>
       <div class="stack">

@@ -16,6 +16,7 @@ import {
   Page,
   param,
   Plot,
+  type Responses,
   Stat,
   Stats,
   Table,
@@ -30,9 +31,9 @@ import { Verdict } from "./verdict.tsx";
 
 async function loadGroup(groupId: string, signal: AbortSignal): Promise<Group> {
   const [group, offsets, { points }] = await Promise.all([
-    api<Group>("GET", ["groups", groupId], { signal }),
-    apiList<Offset>(["groups", groupId, "offsets"], "offsets", { signal }),
-    api<Pick<Group, "points">>("GET", ["groups", groupId, "history"], { signal }),
+    api<Responses.GroupDetail>("GET", ["groups", groupId], { signal }),
+    apiList(["groups", groupId, "offsets"], (page: Responses.GroupOffsets) => page.offsets, { signal }),
+    api<Responses.GroupHistory>("GET", ["groups", groupId, "history"], { signal }),
   ]);
   return { ...group, offsets, points };
 }

@@ -14,6 +14,7 @@ import {
   Notice,
   param,
   plural,
+  type Responses,
   SearchBox,
   Table,
   useData,
@@ -65,7 +66,7 @@ const COLUMNS: readonly Column<GroupLag>[] = [
 /** @param topic shows only the groups of this topic, with their lag in it. */
 export function GroupList({ topic }: { readonly topic?: string }) {
   const loaded = useData(async (signal) => {
-    const pages = await apiPages<{ groups: GroupLag[]; complete: boolean }>(["group-lags"], { query: { topic, limit: PAGE_ROWS }, signal });
+    const pages = await apiPages<Responses.GroupLagPage>(["group-lags"], { query: { topic, limit: PAGE_ROWS }, signal });
     return { groups: pages.flatMap(({ groups }) => groups), isComplete: pages.every(({ complete }) => complete) };
   }, [topic]);
   const search = param("q").toLowerCase();

@@ -5,10 +5,10 @@ import {
   type Column,
   formatCount,
   FormDialog,
-  type Int64,
   Name,
   Notice,
   plural,
+  type Responses,
   Select,
   Table,
   TextField,
@@ -43,13 +43,7 @@ interface Form {
   readonly partition: string;
 }
 
-interface Step {
-  readonly topic: string;
-  readonly partition: number;
-  readonly before: Int64 | null;
-  readonly after: number;
-  readonly clamped: boolean;
-}
+type Step = Responses.ResetResult["offsets"][number];
 
 /** Returns the target for the API, or null while the form is incomplete. */
 function targetOf({ choice, openedAtMs, time, number }: Form): object | null {
@@ -89,7 +83,7 @@ export function ResetDialog({ group, topics, onClose }: { group: Group; topics: 
   const request = { to: targetOf(form), topics: scope };
   const isReady = request.to !== null && group.members.length === 0;
   const send = async (dryRun: boolean, signal?: AbortSignal) =>
-    (await api<{ offsets: Step[] }>("POST", ["groups", group.groupId, "offsets", "reset"], { body: { ...request, dryRun }, signal }))
+    (await api<Responses.ResetResult>("POST", ["groups", group.groupId, "offsets", "reset"], { body: { ...request, dryRun }, signal }))
       .offsets;
   const preview = useData(async (signal) => isReady ? await send(true, signal) : null, [JSON.stringify(request), isReady]);
   const submit = async () => `Reset the offsets of ${plural((await send(false)).length, "partition")}. Start the consumers again`;

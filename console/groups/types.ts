@@ -1,51 +1,16 @@
 /** The responses of the HTTP API about groups. */
+import type * as Responses from "../../lib/admin/v1/responses.ts";
 
-export interface GroupLag {
-  readonly groupId: string;
-  readonly state: string;
-  readonly type: "classic" | "consumer";
-  readonly memberCount: number;
-  readonly topics: readonly string[];
-  readonly lag: number | null;
-  readonly lagMs: number | null;
-}
+export type GroupLag = Responses.GroupLagPage["groups"][number];
 
-export interface Member {
-  readonly memberId: string;
-  readonly instanceId: string | null;
-  readonly clientId: string;
-  readonly clientHost: string;
-  readonly assignment: readonly { readonly topic: string; readonly partitions: readonly number[] }[] | null;
-}
+export type Member = Responses.GroupDetail["members"][number];
 
-export interface Offset {
-  readonly topic: string;
-  readonly partition: number;
-  readonly committedOffset: number | string;
-  readonly committedAtMs: number;
-  readonly startOffset: number | null;
-  readonly lastStableOffset: number | null;
-  readonly endOffset: number | null;
-  readonly lag: number | null;
-  readonly lagMs: number | null;
-}
+export type Offset = Responses.GroupOffsets["offsets"][number];
 
-export interface LagPoint {
-  readonly atMs: number;
-  readonly stepMs: number;
-  readonly lag: number | null;
-  readonly lagMs: number | null;
-  readonly producedPerSecond: number | null;
-  readonly consumedPerSecond: number | null;
-}
+export type LagPoint = Responses.GroupHistory["points"][number];
 
 /** A group with its offsets and its history. */
-export interface Group {
-  readonly groupId: string;
-  readonly state: string;
-  readonly coordinator: number;
-  readonly protocol: string;
-  readonly members: readonly Member[];
+export interface Group extends Responses.GroupDetail {
   readonly offsets: readonly Offset[];
   readonly points: readonly LagPoint[];
 }

@@ -10,6 +10,7 @@ import {
   Page,
   param,
   plural,
+  type Responses,
   SearchBox,
   Select,
   setParams,
@@ -41,10 +42,10 @@ function parseLine(text: string): Line {
 }
 
 export function Log() {
-  const cluster = useData((signal) => api<{ nodeId: number; brokers: { id: number }[] }>("GET", ["cluster"], { signal }), []).data;
+  const cluster = useData((signal) => api<Responses.Cluster>("GET", ["cluster"], { signal }), []).data;
   const [node, follows] = [param("node"), param("paused") === ""];
   const loaded = useData(
-    async (signal) => (await api<{ lines: string[] }>("GET", ["logs"], { query: { node }, signal })).lines.map(parseLine).reverse(),
+    async (signal) => (await api<Responses.Logs>("GET", ["logs"], { query: { node }, signal })).lines.map(parseLine).reverse(),
     [node],
     follows ? FOLLOW_MS : null,
   );

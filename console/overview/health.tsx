@@ -1,17 +1,10 @@
 /** The findings of `barnabas doctor`, with their advice. */
-import { api, Await, Badge, Notice, plural, useData } from "../ui/mod.ts";
+import { api, Await, Badge, Notice, plural, type Responses, useData } from "../ui/mod.ts";
 
-interface Finding {
-  readonly id: string;
-  readonly severity: "error" | "warning";
-  readonly nodes: readonly number[];
-  readonly problem: string;
-  readonly impact: string;
-  readonly fixes: readonly { readonly action: string; readonly command: string | null }[];
-}
+type Finding = Responses.Diagnosis["findings"][number];
 
 export function Health() {
-  const loaded = useData((signal) => api<{ nodes: number[]; findings: Finding[] }>("GET", ["diagnosis"], { signal }), []);
+  const loaded = useData((signal) => api<Responses.Diagnosis>("GET", ["diagnosis"], { signal }), []);
   // An old diagnosis must not claim that the cluster is healthy.
   if (loaded.error) {
     return (

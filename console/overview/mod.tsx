@@ -13,6 +13,7 @@ import {
   param,
   Plot,
   plural,
+  type Responses,
   Section,
   Stat,
   Stats,
@@ -40,7 +41,7 @@ function ClusterState() {
     const [cluster, history, { topics }] = await Promise.all([
       api<Cluster>("GET", ["cluster"], { signal }),
       api<History>("GET", ["history"], { signal }),
-      api<{ topics: unknown[] }>("GET", ["topics"], { query: { limit: 1 }, signal }),
+      api<Responses.TopicPage>("GET", ["topics"], { query: { limit: 1 }, signal }),
     ]);
     return { cluster, history, isEmpty: topics.length === 0 };
   }, []);

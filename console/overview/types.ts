@@ -1,41 +1,14 @@
 /** The responses of the HTTP API that the overview shows. */
+import type * as Responses from "../../lib/admin/v1/responses.ts";
 
-export interface Cluster {
-  readonly nodeId: number;
-  readonly controllerId: number | null;
-  readonly topicCount: number;
-  readonly partitionCount: number;
-  readonly brokers: readonly Broker[];
-}
+export type Cluster = Responses.Cluster;
 
-export interface Broker {
-  readonly id: number;
-  readonly fenced: boolean;
-  readonly leaderCount: number;
-  readonly inSyncCount: number;
-  readonly replicaCount: number;
-  readonly listeners: readonly { readonly host: string; readonly port: number }[];
-}
+export type Broker = Responses.Broker;
 
-export type SeriesName =
-  | `${"bytes" | "records"}${"In" | "Out"}PerSecond`
-  | `${"produce" | "fetch"}P${50 | 99}Ms`
-  | "logBytes"
-  | "freeBytes";
+export type SeriesName = keyof SeriesSet;
 
-export type SeriesSet = Readonly<Record<SeriesName, readonly (number | null)[]>>;
+export type SeriesSet = Responses.ClusterHistory["cluster"];
 
-export interface NodeHistory {
-  readonly id: number;
-  readonly version: string | null;
-  readonly startedAtMs: number | null;
-  readonly disk: { readonly totalBytes: number; readonly freeBytes: number; readonly logBytes: number } | null;
-  readonly series: SeriesSet;
-}
+export type NodeHistory = Responses.ClusterHistory["nodes"][number];
 
-export interface History {
-  readonly timesMs: readonly number[];
-  readonly cluster: SeriesSet;
-  readonly nodes: readonly NodeHistory[];
-  readonly missingNodes: readonly number[];
-}
+export type History = Responses.ClusterHistory;

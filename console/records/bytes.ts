@@ -1,39 +1,19 @@
 /** Turns the bytes of records into text. The console requests all bytes as base64, so that it shows and sends them exactly. */
+import type * as Responses from "../../lib/admin/v1/responses.ts";
 
-export interface Payload {
-  /** Base64. */
-  readonly data: string;
-  readonly sizeBytes: number;
-  readonly truncated: boolean;
-  readonly decoded?: Decoded;
-}
+export type Payload = Responses.Payload;
 
-/** The content of a key or value that has a schema id. */
-export interface Decoded {
-  readonly schemaId: number | string;
-  readonly subject: string | null;
-  readonly version: number | null;
-  readonly json: string | null;
-  readonly truncated: boolean;
-  readonly problem: string | null;
-}
+export type Decoded = NonNullable<Payload["decoded"]>;
 
-export interface ShownRecord {
-  readonly partition: number;
-  readonly offset: number;
-  readonly timestamp: number | string;
-  readonly timestampType: "create" | "append";
-  readonly key: Payload | null;
-  readonly value: Payload | null;
-  readonly headers: readonly { readonly key: string; readonly value: Payload | null }[];
-  /** Whether bytes or headers are missing. */
-  readonly truncated: boolean;
-}
+export type ShownRecord = Responses.FoundRecords["records"][number];
 
 export const idOf = ({ partition, offset }: ShownRecord): string => `${partition}:${offset}`;
 
-function bytesOf({ data }: Payload): Uint8Array {
-  const binary = atob(data);
+/** The schema of `data` also allows JSON values, which the console never requests. */
+export const base64Of = ({ data }: Payload): string => data as string;
+
+function bytesOf(payload: Payload): Uint8Array {
+  const binary = atob(base64Of(payload));
   const bytes = new Uint8Array(binary.length);
   for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
   return bytes;

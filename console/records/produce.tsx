@@ -1,7 +1,7 @@
 /** The dialog that produces a new record, or sends an existing one again. */
 import { useState } from "preact/hooks";
 import { FORMAT_NAMES, type Subject } from "../schemas/model.ts";
-import { api, apiList, Button, FormDialog, Notice, Select, TextArea, TextField, useData, useForm } from "../ui/mod.ts";
+import { api, apiList, Button, FormDialog, Notice, type Responses, Select, TextArea, TextField, useData, useForm } from "../ui/mod.ts";
 import { hexOf, type Payload, readableText, type ShownRecord } from "./bytes.ts";
 
 const FORMATS = [["text", "Text"], ["hex", "Hex"], ["base64", "Base64"], ["null", "Null"]] as const;
@@ -32,7 +32,7 @@ function given(draft: Draft, subject?: Subject) {
 /** Returns the subjects for the keys and values of a topic. */
 function useSubjects(topic: string) {
   const load = async (signal: AbortSignal) =>
-    topic === "" ? [] : await apiList<Subject>(["subjects"], "subjects", { query: { topic }, signal });
+    topic === "" ? [] : await apiList(["subjects"], (page: Responses.SubjectPage) => page.subjects, { query: { topic }, signal });
   const { data, error } = useData(load, [topic], null);
   const [key, value] = ["key", "value"].map((part) => data?.find(({ subject }) => subject === `${topic}-${part}`));
   return { key, value, error };
@@ -49,35 +49,34 @@ interface ProduceProps {
 export function ProduceDialog({ topic, original, onSent, onClose }: ProduceProps) {
   const [form, bind] = useForm({
     topic,
-    partition: "",
+    partition: null as string | null,
     key: original ? draftOf(original.key) : EMPTY,
     value: original ? draftOf(original.value) : EMPTY,
   });
   const [headers, setHeaders] = useState(() => original?.headers.map(({ key, value }) => ({ key, value: draftOf(value) })) ?? []);
-  const topics = useData((signal) => apiList<{ name: string }>(["topics"], "topics", { signal }), [], null);
+  const topics = useData((signal) => apiList(["topics"], (page: Responses.TopicPage) => page.topics, { signal }), [], null);
   const names = topics.data?.map(({ name }) => name) ?? [];
   const subjects = useSubjects(form.topic);
+  // The record stays in its partition, which keeps the order of its key. Its producer may have used another partitioner than the node.
+  const partition = form.partition ?? (original && form.topic === topic ? String(original.partition) : "");
   const ifEmpty = form.value.format === "null" ? "Tombstone" : "";
   const submit = async () => {
     const isKeyOmitted = form.key.data === "" && original?.key?.sizeBytes !== 0;
     const record = {
-      ...form.partition !== "" && { partition: Number(form.partition) },
+      ...partition !== "" && { partition: Number(partition) },
       key: isKeyOmitted ? null : given(form.key, subjects.key),
       value: given(form.value, subjects.value),
       headers: headers.map(({ key, value }) => ({ key, value: given(value) })),
     };
-    type Produced = { results: [{ partition: number; offset: number }] };
-    const { results: [{ partition, offset }] } = await api<Produced>("POST", ["topics", form.topic, "records"], {
-      body: { records: [record] },
-    });
+    const { results } = await api<Responses.ProducedRecords>("POST", ["topics", form.topic, "records"], { body: { records: [record] } });
     if (form.topic === topic) onSent();
-    return `Wrote offset ${offset} to partition ${partition} of "${form.topic}"`;
+    return `Wrote offset ${results[0]!.offset} to partition ${results[0]!.partition} of "${form.topic}"`;
   };
   return (
     <FormDialog title={original ? "Send the record again" : "Produce a record"} action="Send" isWide onSubmit={submit} onClose={onClose}>
       <div class="fields">
         <TextField label="Topic" required suggestions={names} {...bind("topic")} />
-        <TextField label="Partition" type="number" min={0} placeholder="Chosen by the key" {...bind("partition")} />
+        <TextField label="Partition" type="number" min={0} placeholder="Chosen by the key" {...bind("partition")} value={partition} />
       </div>
       {subjects.error && <Notice tone="warning">Cannot check whether the topic has a schema. {subjects.error.message}</Notice>}
       <DraftField label="Key" rows={1} placeholder="No key" subject={subjects.key} original={original?.key} {...bind("key")} />

@@ -1,6 +1,6 @@
 /** Loads records: the pages of a search, the events of a tail, and single records. */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { api, ApiError, apiResponse, type Query } from "../ui/mod.ts";
+import { api, ApiError, apiResponse, type Query, type Responses } from "../ui/mod.ts";
 import type { ShownRecord } from "./bytes.ts";
 
 const AS_BYTES = { keyFormat: "base64", valueFormat: "base64" };
@@ -13,20 +13,11 @@ const RETRY_MS = 1_000;
 /** A tail sends an event every few seconds, so a longer silence means a lost connection. */
 const SILENCE_MS = 20_000;
 
-export interface Note {
-  readonly partition: number;
-  readonly detail: string;
-}
+export type Note = Responses.FoundRecords["skipped"][number];
 
-export interface Found {
-  readonly records: readonly ShownRecord[];
-  readonly unavailable: readonly Note[];
-  readonly skipped: readonly Note[];
-}
+export type Found = Pick<Responses.FoundRecords, "records" | "unavailable" | "skipped">;
 
-interface Progress {
-  readonly searchedOffsets: number;
-  readonly remainingOffsets: number;
+interface Progress extends Pick<Responses.SearchPage, "searchedOffsets" | "remainingOffsets"> {
   /** Undefined before the first page, and null after the last one. */
   readonly cursor: string | null | undefined;
 }
@@ -48,7 +39,10 @@ export function useSearch(topic: string, query: Query, generation: unknown) {
     const attempt = new AbortController();
     const { signal } = attempt;
     const limit = Math.min(1_000, state.wanted - state.records.length);
-    api<Found & Progress>("GET", ["topics", topic, "records"], { query: { ...query, ...AS_BYTES, limit, cursor: state.cursor }, signal })
+    api<Responses.SearchPage>("GET", ["topics", topic, "records"], {
+      query: { ...query, ...AS_BYTES, limit, cursor: state.cursor },
+      signal,
+    })
       .then((page) => ({
         ...page,
         records: [...state.records, ...page.records],
@@ -141,7 +135,7 @@ async function follow(topic: string, query: Query, stop: AbortSignal, add: (id: 
 /** Returns a record with up to 1 MiB of its key and value. */
 export async function loadRecord(topic: string, partition: number, offset: number, signal?: AbortSignal): Promise<ShownRecord> {
   const query = { offset, limit: 1, maxBytes: RECORD_BYTES_MAX, ...AS_BYTES };
-  const page = await api<Pick<Found, "records">>("GET", ["topics", topic, "partitions", partition, "records"], { query, signal });
+  const page = await api<Responses.RecordPage>("GET", ["topics", topic, "partitions", partition, "records"], { query, signal });
   const [record] = page.records;
   if (record?.offset !== offset) {
     throw new ApiError(404, `Partition ${partition} has no record at offset ${offset}: compaction may have removed it`);

@@ -20,7 +20,7 @@ import {
   Table,
   zoneName,
 } from "../ui/mod.ts";
-import { hexOf, idOf, type Payload, readableText, type ShownRecord } from "./bytes.ts";
+import { base64Of, hexOf, idOf, type Payload, readableText, type ShownRecord } from "./bytes.ts";
 import { RecordDialog } from "./details.tsx";
 import { ExportDialog } from "./export_dialog.tsx";
 import { filterQuery, Filters, NO_FILTERS, NO_RANGE, rangeQuery } from "./filters.tsx";
@@ -152,7 +152,7 @@ const CONTEXT_LENGTH = 24;
 /** Shows the start of a key or value, or the place that matches the search. */
 function Preview({ payload }: { readonly payload: Payload }) {
   const text = useMemo(() => payload.decoded?.json ?? readableText(payload), [payload]);
-  if (text === null) return <span class="mono muted">0x{hexOf({ ...payload, data: payload.data.slice(0, PREVIEW_LENGTH) })}</span>;
+  if (text === null) return <span class="mono muted">0x{hexOf({ ...payload, data: base64Of(payload).slice(0, PREVIEW_LENGTH) })}</span>;
   const term = param("mode") === "" ? param("q").trim() : "";
   const at = term === "" ? -1 : text.indexOf(term);
   if (at < 0) return <bdi class="mono">{text.slice(0, PREVIEW_LENGTH)}</bdi>;

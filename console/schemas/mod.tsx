@@ -1,6 +1,21 @@
 /** The area for the schema registry, with the list of subjects. */
 import { useMemo } from "preact/hooks";
-import { apiPages, Await, type Column, Empty, Name, navigate, Notice, Page, param, plural, SearchBox, Table, useData } from "../ui/mod.ts";
+import {
+  apiPages,
+  Await,
+  type Column,
+  Empty,
+  Name,
+  navigate,
+  Notice,
+  Page,
+  param,
+  plural,
+  type Responses,
+  SearchBox,
+  Table,
+  useData,
+} from "../ui/mod.ts";
 import { FORMAT_NAMES, schemaLink, type Subject } from "./model.ts";
 import { SubjectPage } from "./subject.tsx";
 
@@ -34,7 +49,7 @@ const TurnOn = () => (
 
 function SubjectList() {
   const loaded = useData(async (signal) => {
-    const pages = await apiPages<{ subjects: Subject[]; registryEnabled: boolean }>(["subjects"], { signal });
+    const pages = await apiPages<Responses.SubjectPage>(["subjects"], { signal });
     return { subjects: pages.flatMap(({ subjects }) => subjects), isOn: pages[0]!.registryEnabled };
   }, []);
   const search = param("q").toLowerCase();

@@ -16,12 +16,13 @@ import {
   Page,
   param,
   plural,
+  type Responses,
   Section,
   Select,
   setParams,
   useData,
 } from "../ui/mod.ts";
-import { FORMAT_NAMES, schemaLink, type Subject, type Version, type VersionRow } from "./model.ts";
+import { FORMAT_NAMES, schemaLink, type Version } from "./model.ts";
 import "./schemas.css";
 
 /** The time of a comparison grows with the square of this number. */
@@ -29,7 +30,7 @@ const CHANGED_LINES_MAX = 2_000;
 
 export function SubjectPage({ subject }: { readonly subject: string }) {
   const loaded = useData(async (signal) => {
-    const pages = await apiPages<Subject & { versions: VersionRow[] }>(["subjects", subject], { signal });
+    const pages = await apiPages<Responses.Subject>(["subjects", subject], { signal });
     return { ...pages[0]!, versions: pages.flatMap(({ versions }) => versions).reverse() };
   }, [subject]);
   const status = loaded.data?.latest.deleted && <Badge tone="warning">Deleted</Badge>;

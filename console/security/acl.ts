@@ -1,14 +1,7 @@
 /** The fields of an ACL, and its description in words. */
+import type * as Responses from "../../lib/admin/v1/responses.ts";
 
-export interface Acl {
-  readonly principal: string;
-  readonly host: string;
-  readonly operation: string;
-  readonly resourceType: string;
-  readonly resourceName: string;
-  readonly patternType: "literal" | "prefixed";
-  readonly permission: "allow" | "deny";
-}
+export type Acl = Responses.Acl;
 
 export const CLUSTER_NAME = "kafka-cluster";
 
@@ -19,7 +12,7 @@ export const RESOURCE_TYPES = [["topic", "Topic"], ["group", "Group"], ["transac
 export type AclResourceType = (typeof RESOURCE_TYPES)[number][0];
 
 /** The operations that have a meaning for each type of resource. */
-export const OPERATIONS: Readonly<Record<AclResourceType, readonly string[]>> = {
+export const OPERATIONS: Readonly<Record<AclResourceType, readonly Acl["operation"][]>> = {
   "topic": ["read", "write", "create", "delete", "alter", "describe", "describe-configs", "alter-configs"],
   "group": ["read", "delete", "describe", "describe-configs", "alter-configs"],
   "transactional-id": ["write", "describe"],

@@ -1,5 +1,5 @@
 /** Lists and deletes the ACLs of the cluster. */
-import { api, apiList, Await, Badge, type Column, Confirm, DialogButton, may, Name, Notice, useData } from "../ui/mod.ts";
+import { api, apiList, Await, Badge, type Column, Confirm, DialogButton, may, Name, Notice, type Responses, useData } from "../ui/mod.ts";
 import { List } from "./list.tsx";
 import { type Acl, aclText, resourceText } from "./acl.ts";
 import { AddAcls } from "./add_acls.tsx";
@@ -32,8 +32,8 @@ const ACTIONS: Column<Acl> = {
 async function load(signal: AbortSignal) {
   const query = { principal: "User:ANONYMOUS", operation: "describe", resourceType: "cluster" };
   const [acls, { isEnforced }] = await Promise.all([
-    apiList<Acl>(["acls"], "acls", { signal }),
-    api<{ isEnforced: boolean }>("GET", ["acls", "check"], { query, signal }),
+    apiList(["acls"], (page: Responses.AclPage) => page.acls, { signal }),
+    api<Responses.Decision>("GET", ["acls", "check"], { query, signal }),
   ]);
   return { acls, isEnforced };
 }

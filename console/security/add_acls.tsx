@@ -1,5 +1,5 @@
 /** The dialog that adds the ACLs of a producer, those of a consumer, or any single one. */
-import { api, apiList, Checkbox, FormDialog, plural, Select, TextField, useData, useForm } from "../ui/mod.ts";
+import { api, apiList, Checkbox, FormDialog, plural, type Responses, Select, TextField, useData, useForm } from "../ui/mod.ts";
 import { type Acl, type AclResourceType, aclText, CLUSTER_NAME, OPERATIONS, principalOf, RESOURCE_TYPES } from "./acl.ts";
 
 const INITIAL = {
@@ -11,12 +11,12 @@ const INITIAL = {
   transactionalId: "",
   isPrefix: false,
   type: "topic" as AclResourceType,
-  operation: "read",
+  operation: "read" as Acl["operation"],
   permission: "allow" as Acl["permission"],
 };
 
 function aclsOf({ role, user, host, name, group, transactionalId, isPrefix, type, operation, permission }: typeof INITIAL): Acl[] {
-  const acl = (operation: string, resourceType: string, resourceName: string): Acl => ({
+  const acl = (operation: Acl["operation"], resourceType: AclResourceType, resourceName: string): Acl => ({
     principal: principalOf(user),
     host,
     operation,
@@ -36,8 +36,8 @@ function aclsOf({ role, user, host, name, group, transactionalId, isPrefix, type
 
 export function AddAcls({ onClose }: { readonly onClose: () => void }) {
   const [form, bind] = useForm(INITIAL);
-  const users = useData((signal) => apiList<{ name: string }>(["users"], "users", { signal }), [], null).data ?? [];
-  const operations = [...OPERATIONS[form.type], "all"];
+  const users = useData((signal) => apiList(["users"], (page: Responses.UserPage) => page.users, { signal }), [], null).data ?? [];
+  const operations = [...OPERATIONS[form.type], "all" as const];
   const operation = operations.includes(form.operation) ? form.operation : operations[0]!;
   const acls = aclsOf({ ...form, operation });
   const isCustom = form.role === "custom";

@@ -1,14 +1,9 @@
 /** Explains whether the ACLs allow a user an operation. */
-import { api, Await, Empty, Notice, param, Select, setParams, TextField, useData } from "../ui/mod.ts";
+import { api, Await, Empty, Notice, param, type Responses, Select, setParams, TextField, useData } from "../ui/mod.ts";
 import { type Acl, aclText, OPERATIONS, principalOf, RESOURCE_TYPES, resourceText } from "./acl.ts";
 import { NotEnforced } from "./acls.tsx";
 
-interface Decision {
-  readonly isAllowed: boolean;
-  readonly reason: "super-user" | "acl" | "no-match" | "no-acls";
-  readonly acl: Acl | null;
-  readonly isEnforced: boolean;
-}
+type Decision = Responses.Decision;
 
 const REASONS = {
   "super-user": "The user is in the setting super.users.",

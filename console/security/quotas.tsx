@@ -10,6 +10,7 @@ import {
   FormDialog,
   may,
   Name,
+  type Responses,
   Select,
   TextField,
   useData,
@@ -33,12 +34,8 @@ const LIMITS = [
 
 type LimitKey = (typeof LIMITS)[number]["key"];
 
-/** Null is the default for each user or client id. An absent name means any. */
-interface Entity {
-  readonly user?: string | null | undefined;
-  readonly clientId?: string | null | undefined;
-}
-type Quota = Entity & Partial<Record<LimitKey, number>>;
+type Entity = Pick<Quota, "user" | "clientId">;
+type Quota = Responses.Quota;
 
 function entityText({ user, clientId }: Entity): string {
   const part = (noun: string, name: Entity["user"]) => name === undefined ? [] : [name === null ? `each ${noun}` : `${noun} "${name}"`];
@@ -55,7 +52,7 @@ const COLUMNS: readonly Column<Quota>[] = [
     label,
     width: label.length > 12 ? 150 : 120,
     isNumeric: true,
-    cell: (quota) => quota[key] === undefined ? <span class="muted">–</span> : format(quota[key]),
+    cell: (quota) => typeof quota[key] === "number" ? format(quota[key]) : <span class="muted">–</span>,
     sortBy: (quota) => quota[key],
   })),
 ];
@@ -86,7 +83,7 @@ const ACTIONS: Column<Quota> = {
 };
 
 export function Quotas() {
-  const loaded = useData((signal) => apiList<Quota>(["quotas"], "quotas", { signal }), []);
+  const loaded = useData((signal) => apiList(["quotas"], (page: Responses.QuotaPage) => page.quotas, { signal }), []);
   const mayChange = may("alter-configs", "cluster");
   return (
     <Await loaded={loaded}>
@@ -156,7 +153,9 @@ function SetQuota({ quota, onClose }: { quota?: Quota; onClose: () => void }) {
 
 function DeleteQuota({ quota, onClose }: { quota: Quota; onClose: () => void }) {
   const body = { ...quota, ...Object.fromEntries(LIMITS.map(({ key }) => [key, null])) };
-  const lost = LIMITS.flatMap(({ key, label, format }) => quota[key] === undefined ? [] : [`${label.toLowerCase()} ${format(quota[key])}`]);
+  const lost = LIMITS.flatMap(({ key, label, format }) =>
+    typeof quota[key] === "number" ? [`${label.toLowerCase()} ${format(quota[key])}`] : []
+  );
   const submit = () => api("PATCH", ["quotas"], { body }).then(() => "Deleted the quota");
   return (
     <Confirm title={`Delete the quota of ${entityText(quota)}?`} action="Delete quota" onSubmit={submit} onClose={onClose}>

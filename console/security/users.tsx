@@ -12,16 +12,14 @@ import {
   me,
   Name,
   Notice,
+  type Responses,
   TextField,
   useData,
   useForm,
 } from "../ui/mod.ts";
 import { List } from "./list.tsx";
 
-interface User {
-  readonly name: string;
-  readonly mechanisms: readonly string[];
-}
+type User = Responses.User;
 
 const COLUMNS: readonly Column<User>[] = [
   { label: "User", cell: ({ name }) => <Name>{name}</Name>, sortBy: ({ name }) => name },
@@ -53,7 +51,7 @@ const ACTIONS: Column<User> = {
 const isMe = (name: string): boolean => me.value?.principal === `User:${name}`;
 
 export function Users() {
-  const loaded = useData((signal) => apiList<User>(["users"], "users", { signal }), []);
+  const loaded = useData((signal) => apiList(["users"], (page: Responses.UserPage) => page.users, { signal }), []);
   const mayChange = may("alter", "cluster");
   return (
     <Await loaded={loaded}>

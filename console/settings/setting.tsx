@@ -1,24 +1,9 @@
 /** One setting, with the dialogs that change it. */
 import { useState } from "preact/hooks";
-import { api, type ApiPath, Badge, DialogButton, FormDialog, Notice, Select, TextField } from "../ui/mod.ts";
+import { api, type ApiPath, Badge, DialogButton, FormDialog, type Responses, Select, TextField } from "../ui/mod.ts";
 import { describeSetting, parseSetting, unitsOf } from "./units.ts";
 
-interface Value {
-  readonly name: string;
-  /** Null if the value is secret or not set. */
-  readonly value: string | null;
-  readonly source: string;
-}
-
-export interface Setting extends Value {
-  readonly type: string;
-  readonly readOnly: boolean;
-  readonly sensitive: boolean;
-  /** All levels that define a value. The first one is in effect. */
-  readonly synonyms: readonly Value[];
-  readonly documentation: string;
-  readonly noEffect: string | null;
-}
+export type Setting = Responses.Config;
 
 export interface Scope {
   /** Path that accepts changes. */
@@ -93,7 +78,6 @@ function Edit({ setting, scope, onClose }: Props & { readonly onClose: () => voi
       {type === "boolean"
         ? <Select label="Value" options={[["true", "true"], ["false", "false"]]} value={text} onChange={setText} />
         : <TextField label="Value" type={sensitive ? "password" : "text"} value={text} onChange={setText} hint={hint} />}
-      <Loss setting={setting} next={value} />
     </FormDialog>
   );
 }
@@ -114,17 +98,6 @@ function Reset({ setting, scope, onClose }: Props & { readonly onClose: () => vo
           </p>
         )
         : <p>The value will be removed, so that the default applies.</p>}
-      <Loss setting={setting} next={next?.value ?? null} />
     </FormDialog>
   );
-}
-
-/** Warns about the settings that decide which records are deleted. */
-function Loss({ setting: { name, value }, next }: { readonly setting: Setting; readonly next: string | null }) {
-  if (next === value) return null;
-  if (/^(log\.)?cleanup\.policy$/.test(name)) {
-    return <Notice tone="warning">Records that the new policy does not keep are deleted permanently.</Notice>;
-  }
-  const isLimit = /^(log\.)?retention\.(ms|bytes)$/.test(name) && next !== "-1";
-  return isLimit ? <Notice tone="warning">Records beyond the new limit are deleted permanently.</Notice> : null;
 }

@@ -1,20 +1,17 @@
 /** The settings of a topic, of one node, or of all nodes. */
 import "./settings.css";
-import { api, apiList, Await, href, may, Page, Tabs, useData } from "../ui/mod.ts";
+import { api, apiList, Await, href, may, Page, type Responses, Tabs, useData } from "../ui/mod.ts";
 import { SettingList } from "./list.tsx";
 import type { Setting } from "./setting.tsx";
 
 export function TopicSettings({ topic }: { readonly topic: string }) {
   const path = ["topics", topic, "configs"];
-  const loaded = useData((signal) => apiList<Setting>(path, "configs", { signal }), [topic]);
+  const loaded = useData((signal) => apiList(path, (page: Responses.ConfigPage) => page.configs, { signal }), [topic]);
   const scope = { path, source: "topic", mayChange: may("alter-configs", "topic", topic) };
   return <Await loaded={loaded}>{(settings) => <SettingList settings={settings} scope={scope} />}</Await>;
 }
 
-interface Cluster {
-  readonly nodeId: number;
-  readonly brokers: readonly { readonly id: number }[];
-}
+type Cluster = Responses.Cluster;
 
 export function Settings({ path: [node = ""] }: { readonly path: readonly string[] }) {
   const loaded = useData((signal) => api<Cluster>("GET", ["cluster"], { signal }), []);
@@ -42,7 +39,7 @@ export function Settings({ path: [node = ""] }: { readonly path: readonly string
 function NodeSettings({ node, isForAll }: { readonly node: string; readonly isForAll: boolean }) {
   const path = ["brokers", node, "configs"];
   const loaded = useData(async (signal) => {
-    const settings = await apiList<Setting>(path, "configs", { signal });
+    const settings = await apiList(path, (page: Responses.ConfigPage) => page.configs, { signal });
     return isForAll ? settings.filter(({ readOnly }) => !readOnly).map(withoutOwnValue) : settings;
   }, [node, isForAll]);
   const scope = {

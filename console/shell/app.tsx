@@ -11,6 +11,7 @@ import {
   isReachable,
   Loading,
   loadMe,
+  LossDialog,
   type Me,
   Notice,
   Page,
@@ -65,6 +66,7 @@ function Shell({ user, onLogin }: { readonly user: Me; readonly onLogin: () => v
         <View key={JSON.stringify([segment, name])} />
       </main>
       {isJumping && <Jump onClose={() => setJumping(false)} />}
+      <LossDialog />
       <Toasts />
     </div>
   );

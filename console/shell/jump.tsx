@@ -1,7 +1,7 @@
 /** The dialog that finds a view, a topic or a group by its name. */
 import { useState } from "preact/hooks";
 import { AREAS } from "../areas.ts";
-import { apiList, Dialog, href, Name, navigate, Notice, useData } from "../ui/mod.ts";
+import { apiList, Dialog, href, Name, navigate, Notice, type Responses, useData } from "../ui/mod.ts";
 
 const RESULTS_MAX = 10;
 
@@ -11,21 +11,18 @@ interface Target {
   readonly link: string;
 }
 
-function useTargets(list: "topics" | "groups", kind: string, field: string) {
-  return useData(
-    async (signal) =>
-      (await apiList<Record<string, string>>([list], list, { signal })).map((row): Target => (
-        { kind, name: row[field]!, link: href([list, row[field]!]) }
-      )),
-    [],
-    null,
-  );
+function useTargets<Page>(list: "topics" | "groups", kind: string, namesOf: (page: Page) => readonly string[]) {
+  const targetOf = (name: string): Target => ({ kind, name, link: href([list, name]) });
+  return useData(async (signal) => (await apiList([list], namesOf, { signal })).map(targetOf), [], null);
 }
 
 export function Jump({ onClose }: { readonly onClose: () => void }) {
   const [text, setText] = useState("");
   const [chosen, setChosen] = useState(0);
-  const lists = [useTargets("topics", "Topic", "name"), useTargets("groups", "Group", "groupId")];
+  const lists = [
+    useTargets("topics", "Topic", ({ topics }: Responses.TopicPage) => topics.map(({ name }) => name)),
+    useTargets("groups", "Group", ({ groups }: Responses.GroupPage) => groups.map(({ groupId }) => groupId)),
+  ];
   const views = AREAS.filter(({ isOffered }) => isOffered?.() ?? true)
     .map(({ segment, label }): Target => ({ kind: "View", name: label, link: href([segment]) }));
   const results = bestMatches([...views, ...lists.flatMap(({ data }) => data ?? [])], text.trim().toLowerCase());

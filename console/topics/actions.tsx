@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import {
   api,
+  apiAll,
   Confirm,
   DialogButton,
   formatBytes,
@@ -79,13 +80,8 @@ function DeleteRecords({ topic, onClose }: Props) {
   });
   const count = steps.reduce((sum, { count }) => sum + count, 0);
   const submit = async () => {
-    for (const [done, { partition, before }] of steps.entries()) {
-      await api("DELETE", ["topics", topic.name, "partitions", partition, "records"], { query: { before } }).catch((error: Error) => {
-        throw done === 0
-          ? error
-          : new Error(`Stopped at partition ${partition}, after deleting records in ${plural(done, "partition")}. ${error.message}`);
-      });
-    }
+    const pathOf = (partition: number) => ["topics", topic.name, "partitions", partition, "records"];
+    await apiAll(steps.map(({ partition, before }) => ["DELETE", pathOf(partition), { query: { before } }]));
     return `Deleted ${plural(count, "record")}`;
   };
   const options = [

@@ -1,19 +1,28 @@
 /** Shows how clients connect to the advertised addresses of the cluster. */
-import { api, Await, Button, copy, Empty, hrefWith, isGranted, param, Select, setParams, Tabs, useData } from "../ui/mod.ts";
+import {
+  api,
+  Await,
+  Button,
+  copy,
+  Empty,
+  hrefWith,
+  isGranted,
+  param,
+  type Responses,
+  Select,
+  setParams,
+  Tabs,
+  useData,
+} from "../ui/mod.ts";
 import { CLIENTS, snippet } from "./snippets.ts";
 
-interface Listener {
-  readonly name: string;
-  readonly host: string;
-  readonly port: number;
-  readonly securityProtocol: string;
-}
+type Listener = Responses.Broker["listeners"][number];
 
 export function Connect() {
   const mayAsk = isGranted("describe", "cluster");
   const loaded = useData(async (signal) => {
     if (!mayAsk) return [];
-    const { brokers } = await api<{ brokers: readonly { listeners: readonly Listener[] }[] }>("GET", ["cluster"], { signal });
+    const { brokers } = await api<Responses.Cluster>("GET", ["cluster"], { signal });
     return brokers.flatMap(({ listeners }) => listeners);
   }, [mayAsk]);
   return (

@@ -1,20 +1,13 @@
 /** Moves of a topic's partitions: their progress, and the dialogs that start and cancel them. */
 import { useState } from "preact/hooks";
-import { api, Confirm, DialogButton, formatBytes, FormDialog, may, Notice, plural, TextField, useData } from "../ui/mod.ts";
+import { api, Confirm, DialogButton, formatBytes, FormDialog, may, Notice, plural, type Responses, TextField, useData } from "../ui/mod.ts";
 import type { Partition, Topic } from "./model.ts";
 
 const REFRESH_MS = 1_000;
 
-interface MovePage {
-  readonly moveCount: number;
-  readonly totalBytes: number;
-  readonly copiedBytes: number;
-  readonly moves: readonly { readonly partition: number; readonly obstacle: string | null }[];
-}
-
 /** Sends a change, and returns the number of its partitions. @throws {Error} if any partition was rejected. */
 async function change(...request: Parameters<typeof api>): Promise<number> {
-  const { results } = await api<{ results: { partition: number; problem: { detail: string } | null }[] }>(...request);
+  const { results } = await api<Responses.ChangedMoves>(...request);
   const rejected = results.find(({ problem }) => problem !== null);
   if (rejected !== undefined) {
     throw new Error(`Only some partitions have changed. Partition ${rejected.partition}: ${rejected.problem!.detail}`);
@@ -23,7 +16,7 @@ async function change(...request: Parameters<typeof api>): Promise<number> {
 }
 
 export function TopicMoves({ topic }: { readonly topic: string }) {
-  const { data, error } = useData((signal) => api<MovePage>("GET", ["moves"], { query: { topic }, signal }), [topic], REFRESH_MS);
+  const { data, error } = useData((signal) => api<Responses.MovePage>("GET", ["moves"], { query: { topic }, signal }), [topic], REFRESH_MS);
   if (error !== undefined) return <Notice tone="warning">Cannot show the progress of the moves. {error.message}</Notice>;
   if (data === undefined || data.moveCount === 0) return null;
   const stuck = data.moves.find(({ obstacle }) => obstacle !== null);
@@ -56,9 +49,6 @@ export function SetReplicas({ topic, onClose }: { readonly topic: Topic; readonl
   return (
     <FormDialog title="Change replicas" action="Change" onSubmit={submit} onClose={onClose}>
       <TextField label="Replicas of each partition" type="number" required min={1} value={count} onChange={setCount} hint={hint} />
-      {Number(count) === 1 && (
-        <Notice tone="warning">A partition with one replica stops when its node stops, and is lost with its disk.</Notice>
-      )}
     </FormDialog>
   );
 }

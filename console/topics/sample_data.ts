@@ -1,4 +1,5 @@
 /** Creates the topics, records and groups of a small shop through the HTTP API. Also runs outside a browser, for the screenshots. */
+import type * as Responses from "../../lib/admin/v1/responses.ts";
 
 /** Sends a request to a path below `/v1`, and returns the JSON response. Rejects with an error that has the `status` of a problem. */
 export type Send = (method: "PUT" | "POST", path: string, body: object) => Promise<unknown>;
@@ -93,13 +94,9 @@ export async function createSampleData(send: Send, nowMs: number): Promise<void>
   await commit("analytics", { kind: "latest" }, ["page-views"]);
 }
 
-interface Produced {
-  readonly results: readonly { readonly problem: { readonly status: number; readonly detail: string } | null }[];
-}
-
 async function produce(send: Send, topic: string, records: readonly SampleRecord[]): Promise<void> {
   await retried(async () => {
-    const { results } = await send("POST", `/topics/${topic}/records`, { records }) as Produced;
+    const { results } = await send("POST", `/topics/${topic}/records`, { records }) as Responses.ProducedRecords;
     records = records.filter((_, at) => results[at]!.problem !== null);
     const problems = results.flatMap(({ problem }) => problem ?? []);
     const worst = problems.find(({ status }) => status !== 503) ?? problems[0];

@@ -18,6 +18,7 @@ import {
   Page,
   param,
   plural,
+  type Responses,
   SearchBox,
   setParams,
   Table,
@@ -66,7 +67,10 @@ export function Topics({ path: [name, tab] }: { readonly path: readonly string[]
 }
 
 function TopicList() {
-  const loaded = useData((signal) => apiList<TopicSummary>(["topics"], "topics", { query: { internal: true }, signal }), []);
+  const loaded = useData(
+    (signal) => apiList(["topics"], (page: Responses.TopicPage) => page.topics, { query: { internal: true }, signal }),
+    [],
+  );
   const isEmpty = param("internal") === "" && loaded.data?.every(({ internal }) => internal);
   const connect = (close: () => void) => (
     <Dialog title="Connect a client" onClose={close} isWide>

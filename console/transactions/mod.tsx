@@ -17,25 +17,15 @@ import {
   Name,
   Notice,
   Page,
+  type Responses,
   Section,
   Table,
   useData,
 } from "../ui/mod.ts";
 
-interface Open {
-  readonly transactionalId: string;
-  readonly producerId: number;
-  readonly startedAtMs: number | null;
-  readonly timeoutMs: number;
-}
+type Open = Responses.TransactionPage["transactions"][number];
 
-interface Hanging {
-  readonly topic: string;
-  readonly partition: number;
-  readonly producerId: number;
-  readonly startOffset: number;
-  readonly lastWriteMs: number;
-}
+type Hanging = Responses.HangingTransactions["transactions"][number];
 
 export function Transactions() {
   return (
@@ -72,7 +62,10 @@ const abortColumn = <Row,>(nameOf: (row: Row) => string | null, choose: (row: Ro
 });
 
 function OpenTransactions() {
-  const loaded = useData((signal) => apiList<Open>(["transactions"], "transactions", { query: { state: "Ongoing" }, signal }), []);
+  const loaded = useData(
+    (signal) => apiList(["transactions"], (page: Responses.TransactionPage) => page.transactions, { query: { state: "Ongoing" }, signal }),
+    [],
+  );
   const [chosen, choose] = useState<Open | null>(null);
   const columns: Column<Open>[] = [
     { label: "Transactional id", cell: (row) => <Name>{row.transactionalId}</Name>, sortBy: (row) => row.transactionalId },
@@ -94,8 +87,7 @@ function OpenTransactions() {
 }
 
 function AbortOpen({ transaction: { transactionalId, startedAtMs }, onClose }: { transaction: Open; onClose: () => void }) {
-  type Detail = Open & { readonly partitions: readonly { readonly topic: string; readonly partitions: readonly number[] }[] };
-  const describe = (signal?: AbortSignal) => api<Detail>("GET", ["transactions", transactionalId], { signal });
+  const describe = (signal?: AbortSignal) => api<Responses.TransactionDetail>("GET", ["transactions", transactionalId], { signal });
   const { data } = useData(describe, [transactionalId], null);
   const where = data?.partitions.map(({ topic, partitions }) => `${topic}:${partitions.join(",")}`).join(", ");
   const submit = async () => {
@@ -110,12 +102,12 @@ function AbortOpen({ transaction: { transactionalId, startedAtMs }, onClose }: {
   );
 }
 
-const resultText = ({ result }: { readonly result: string }) =>
+const resultText = ({ result }: Pick<Responses.AbortedTransaction, "result">) =>
   result === "aborted" ? "Aborted the transaction" : "The transaction had already ended";
 
 function HangingTransactions() {
   const loaded = useData(
-    (signal) => api<{ transactions: Hanging[]; missingNodes: number[] }>("GET", ["hanging-transactions"], { signal }),
+    (signal) => api<Responses.HangingTransactions>("GET", ["hanging-transactions"], { signal }),
     [],
   );
   const [chosen, choose] = useState<Hanging | null>(null);

@@ -1,7 +1,10 @@
 /** Calls the public HTTP API of the node that has served the page. */
 import { signal } from "@preact/signals";
 import { isInteger, isSafeNumber, parse } from "lossless-json";
+import type * as Responses from "../../lib/admin/v1/responses.ts";
 import { encodePath, type Query, queryText } from "./router.ts";
+
+export type { Responses };
 
 const TIMEOUT_MS = 40_000;
 const PAGE_ROWS = 1_000;
@@ -26,11 +29,26 @@ export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
 /** A problem response (RFC 9457). The status is 0 if the node did not respond. */
 export class ApiError extends Error {
-  constructor(readonly status: number, detail: string, readonly kafkaError?: string) {
+  constructor(readonly status: number, detail: string, readonly kafkaError?: string, readonly type?: string) {
     super(detail);
   }
 }
 
+/** The user has not accepted the loss of data, so the request has changed nothing. */
+export class LossDeclined extends Error {
+  constructor() {
+    super("Cancelled, because data would be lost");
+  }
+}
+
+interface LossQuestion {
+  /** The node's description of each loss. */
+  readonly losses: readonly string[];
+  readonly answer: (isAccepted: boolean) => void;
+}
+
+/** The question that `LossDialog` shows. */
+export const lossQuestion = signal<LossQuestion | null>(null);
 /** Whether the node has responded to the latest request. */
 export const isReachable = signal(true);
 /** Whether a response had status 401 since the last check of the session. */
@@ -38,8 +56,48 @@ export const isLoginRejected = signal(false);
 
 export const apiUrl = (path: ApiPath, query: Query = {}): string => BASE + encodePath(path) + queryText(query);
 
-/** Returns the body of a successful response. @throws {ApiError} */
+/** Returns the body of a successful response. Asks the user first if the request would lose data. @throws {ApiError} @throws {LossDeclined} */
 export async function api<T>(method: Method, path: ApiPath, options: ApiOptions = {}): Promise<T> {
+  const [body] = await apiAll<T>([[method, path, options]]);
+  return body!;
+}
+
+type ApiRequest = readonly [method: Method, path: ApiPath, options: ApiOptions];
+
+/** Like `api` for several requests, one after the other. Asks only once, and then repeats those that would lose data. */
+export async function apiAll<T>(requests: readonly ApiRequest[]): Promise<T[]> {
+  const bodies: T[] = [];
+  const losses = new Map<number, string>();
+  for (const [at, request] of requests.entries()) {
+    try {
+      bodies[at] = await send<T>(...request);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.type?.endsWith("#problem-confirmation-required"))) throw error;
+      losses.set(at, error.message);
+    }
+  }
+  if (losses.size > 0 && !await isAccepted([...losses.values()])) throw new LossDeclined();
+  for (const [done, at] of [...losses.keys()].entries()) {
+    const [method, path, options] = requests[at]!;
+    bodies[at] = await send<T>(method, path, { ...options, query: { ...options.query, confirm: true } }).catch((error: Error) => {
+      throw done === 0 ? error : new Error(`Stopped after ${done} of ${losses.size} changes. ${error.message}`);
+    });
+  }
+  return bodies;
+}
+
+function isAccepted(losses: readonly string[]): Promise<boolean> {
+  lossQuestion.peek()?.answer(false);
+  return new Promise((resolve) => {
+    const answer = (isAccepted: boolean) => {
+      lossQuestion.value = null;
+      resolve(isAccepted);
+    };
+    lossQuestion.value = { losses, answer };
+  });
+}
+
+async function send<T>(method: Method, path: ApiPath, options: ApiOptions): Promise<T> {
   const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...options.signal ? [options.signal] : []]);
   const text = await (await apiResponse(method, path, { ...options, signal })).text();
   // The exact parser is slow, and only long numbers need it.
@@ -48,9 +106,9 @@ export async function api<T>(method: Method, path: ApiPath, options: ApiOptions 
 
 const exactNumber = (digits: string): Int64 => isInteger(digits) && !isSafeNumber(digits) ? digits : Number(digits);
 
-/** Returns the rows of all pages of a list. @param field name of the array in a page. */
-export const apiList = async <T>(path: ApiPath, field: string, options: ApiOptions = {}): Promise<T[]> =>
-  (await apiPages<Record<string, T[]>>(path, options)).flatMap((page) => page[field]!);
+/** Returns the rows of all pages of a list. @param rowsOf returns the rows of one page. */
+export const apiList = async <Page, Row>(path: ApiPath, rowsOf: (page: Page) => readonly Row[], options: ApiOptions = {}): Promise<Row[]> =>
+  (await apiPages<Page>(path, options)).flatMap(rowsOf);
 
 /** Returns all pages of a list. */
 export async function apiPages<Page>(path: ApiPath, { query, signal }: ApiOptions = {}): Promise<Page[]> {
@@ -89,8 +147,8 @@ export async function apiResponse(method: Method, path: ApiPath, { query, body, 
   if (response.ok) return response;
   if (response.status === 401) isLoginRejected.value = true;
   if (!isProblem) throw new ApiError(response.status, `Unexpected status ${response.status}: check the proxy in front of the node`);
-  const { detail, kafkaError } = await response.json() as { detail: string; kafkaError?: string };
-  throw new ApiError(response.status, detail, kafkaError);
+  const { detail, kafkaError, type } = await response.json() as Responses.ProblemBody;
+  throw new ApiError(response.status, detail, kafkaError, type);
 }
 
 function unreachable(method: Method, cause: string): ApiError {

@@ -34,7 +34,7 @@ export function useData<T>(
   latest.current = load;
   useEffect(() => {
     let attempt = new AbortController();
-    let timer: number | undefined;
+    let timer: ReturnType<typeof setTimeout> | undefined;
     let isDue = false;
     const stop = () => {
       attempt.abort();

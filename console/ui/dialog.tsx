@@ -1,9 +1,11 @@
 /** Modal dialogs. A dialog is open while it is rendered. */
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { LossDeclined } from "./api.ts";
 import { refresh } from "./data.ts";
 import { TextField } from "./form.tsx";
 import { Button, type Children } from "./parts.tsx";
+import { me } from "./permissions.ts";
 import { Notice } from "./states.tsx";
 import { toast } from "./toast.tsx";
 
@@ -32,6 +34,13 @@ export function Dialog({ title, onClose, isWide, children }: DialogProps) {
   );
 }
 
+/** Names the cluster, because the consoles of two clusters look the same. */
+export const ClusterName = () => (
+  <p class="hint">
+    Cluster <b class="mono">{me.value?.clusterId}</b> at <b>{location.host}</b>
+  </p>
+);
+
 interface FormDialogProps extends DialogProps {
   /** Text of the button that submits. */
   readonly action: string;
@@ -53,7 +62,7 @@ export function FormDialog({ action, onSubmit, isDestructive, canSubmit = true, 
       if (message) toast(message);
       dialog.onClose();
     } catch (error) {
-      setState(error as Error);
+      setState(error instanceof LossDeclined ? "idle" : error as Error);
     }
     refresh();
   };
@@ -61,6 +70,7 @@ export function FormDialog({ action, onSubmit, isDestructive, canSubmit = true, 
     <Dialog {...dialog}>
       <form class="stack" onSubmit={submit} aria-busy={state === "busy"}>
         {children}
+        {isDestructive && <ClusterName />}
         {state instanceof Error && <Notice tone="bad">{state.message}</Notice>}
         <div class="actions">
           <Button onClick={dialog.onClose}>Cancel</Button>

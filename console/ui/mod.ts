@@ -5,6 +5,7 @@ export * from "./data.ts";
 export * from "./dialog.tsx";
 export * from "./form.tsx";
 export * from "./format.ts";
+export * from "./loss.tsx";
 export * from "./parts.tsx";
 export * from "./permissions.ts";
 export * from "./plot.tsx";

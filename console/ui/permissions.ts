@@ -1,17 +1,11 @@
 /** Knows the user, and decides which actions the console offers. The node enforces the rules in any case. */
 import { computed, signal } from "@preact/signals";
-import { api, isLoginRejected } from "./api.ts";
+import { api, isLoginRejected, type Responses } from "./api.ts";
 
-export type Operation = "read" | "write" | "create" | "delete" | "alter" | "describe" | "describe-configs" | "alter-configs";
+export type Operation = Responses.Permissions["operations"][number][number];
 export type ResourceType = "topic" | "group" | "transactional-id" | "cluster";
 
-export interface Me {
-  readonly principal: string;
-  readonly isUnrestricted: boolean;
-  readonly isReadOnly: boolean;
-  readonly acceptsLogin: boolean;
-  readonly hasSession: boolean;
-}
+export type Me = Responses.Me;
 
 interface Resource {
   readonly type: ResourceType;
@@ -77,10 +71,10 @@ function loadMissing(): void {
 }
 
 async function permissionsOf(resources: readonly Resource[], signal?: AbortSignal) {
-  const all: Operation[][] = [];
+  const all: (readonly Operation[])[] = [];
   for (let at = 0; at < resources.length; at += RESOURCES_PER_REQUEST) {
     const body = { resources: resources.slice(at, at + RESOURCES_PER_REQUEST) };
-    all.push(...(await api<{ operations: Operation[][] }>("POST", ["me", "permissions"], { body, signal })).operations);
+    all.push(...(await api<Responses.Permissions>("POST", ["me", "permissions"], { body, signal })).operations);
   }
   return resources.map((resource, at) => [keyOf(resource), all[at]!] as const);
 }

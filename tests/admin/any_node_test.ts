@@ -51,7 +51,7 @@ test("PUT of an existing topic compares the requested replicas", async () => {
 const produce = (cluster: TestCluster, node: number, records: readonly object[]) =>
   askWhenReady(cluster, node, "POST", "/topics/tea/records", { records });
 const resetTo = (cluster: TestCluster, node: number, to: object) =>
-  askWhenReady(cluster, node, "POST", "/groups/new/offsets/reset", { to, topics: [{ topic: "tea" }] });
+  askWhenReady(cluster, node, "POST", "/groups/new/offsets/reset?confirm=true", { to, topics: [{ topic: "tea" }] });
 
 /** Writes n records to the partition of node n, and creates the group "new" at offset 0. Returns the coordinator. */
 async function createGroup(cluster: TestCluster): Promise<number> {
@@ -75,11 +75,11 @@ test("a reset of offsets asks the leaders of the partitions", async () => {
   expect(await after({ kind: "latest" })).toEqual([1, 2, 3]);
   expect(await after({ kind: "shift", by: -2 })).toEqual([0, 0, 1]);
   expect(await after({ kind: "timestamp", timestamp: 1_002 })).toEqual([1, 2, 2]);
-  for (const id of cluster.ids) await askWhenReady(cluster, id, "DELETE", `/topics/tea/partitions/${id - 1}/records?before=1`);
+  for (const id of cluster.ids) await askWhenReady(cluster, id, "DELETE", `/topics/tea/partitions/${id - 1}/records?before=1&confirm=true`);
   expect(await after({ kind: "offset", offset: 0 })).toEqual([1, 1, 1]);
 
   await kill(cluster, coordinator % 3 + 1);
-  expect((await ask(cluster, coordinator, "POST", "/groups/new/offsets/reset", { to: { kind: "latest" } })).status).toBe(503);
+  expect((await ask(cluster, coordinator, "POST", "/groups/new/offsets/reset?confirm=true", { to: { kind: "latest" } })).status).toBe(503);
 });
 
 test("every node produces to the partitions of all leaders", async () => {
@@ -130,7 +130,7 @@ test.each([["the leader", 3], ["another node", 1]])("%s returns 404 if the topic
   };
   const answer = ask(cluster, node, "POST", "/topics/tea/records", { records });
   await appended.promise;
-  expect((await askWhenReady(cluster, 2, "DELETE", "/topics/tea")).status).toBe(200);
+  expect((await askWhenReady(cluster, 2, "DELETE", "/topics/tea?confirm=true")).status).toBe(200);
   expect(await answer).toMatchObject({
     status: 404,
     body: { detail: 'Cannot produce to "tea": the topic was deleted during the request' },
@@ -144,7 +144,7 @@ test("a node returns 404 if the topic is deleted before the leader receives the 
   const { services } = cluster.node(1);
   const { execute } = services;
   const executeLate: typeof execute = async (...request) => {
-    await askWhenReady(cluster, 3, "DELETE", "/topics/tea");
+    await askWhenReady(cluster, 3, "DELETE", "/topics/tea?confirm=true");
     return await execute(...request);
   };
   Object.assign(services, { execute: executeLate });
@@ -159,7 +159,7 @@ test("the lag of a group includes the partitions of other nodes, and is unknown 
   const coordinator = await createGroup(cluster);
   const get = async (path: string) => (await ask(cluster, coordinator, "GET", path)).body;
   const scrape = async () => await (await fetch(`http://127.0.0.1:${cluster.node(coordinator).adminAddress!.port}/metrics`)).text();
-  await askWhenReady(cluster, coordinator, "POST", "/groups/other/offsets/reset", {
+  await askWhenReady(cluster, coordinator, "POST", "/groups/other/offsets/reset?confirm=true", {
     to: { kind: "offset", offset: 1 },
     topics: [{ topic: "tea" }],
   });
@@ -188,7 +188,7 @@ test("every node shows the progress of all voters, and responds without the cont
 
 test("operations on a partition explain why they fail", async () => {
   await using cluster = await start();
-  expect(await askWhenReady(cluster, 1, "DELETE", "/topics/tea/partitions/0/records?before=5")).toMatchObject({
+  expect(await askWhenReady(cluster, 1, "DELETE", "/topics/tea/partitions/0/records?before=5&confirm=true")).toMatchObject({
     status: 400,
     body: { detail: 'Cannot delete the records of "tea-0" before offset 5: the partition has offsets from 0 to 0' },
   });
@@ -206,7 +206,7 @@ test("every node reads and deletes the records of another leader", async () => {
   await using cluster = await start();
   await produce(cluster, 1, ["a", "b"].map((value) => ({ partition: 2, value })));
   const path = "/topics/tea/partitions/2/records";
-  expect((await askWhenReady(cluster, 2, "DELETE", `${path}?before=1`)).body.startOffset).toBe(1);
+  expect((await askWhenReady(cluster, 2, "DELETE", `${path}?before=1&confirm=true`)).body.startOffset).toBe(1);
   for (const id of cluster.ids) {
     expect((await askWhenReady(cluster, id, "GET", path)).body.records).toMatchObject([{ offset: 1, value: { data: "b" } }]);
     expect((await ask(cluster, id, "GET", `${path}?offset=0`)).body).toMatchObject({ status: 400, errors: [{ accepted: "1 to 2" }] });
@@ -227,10 +227,10 @@ test("every node lists, shows and changes the groups and transactions of all coo
     const first = await get("/transactions?limit=3");
     expect([...first.transactions, ...(await get(`/transactions?cursor=${first.nextCursor}`)).transactions]).toMatchObject(transactions);
     expect(await get("/transactions/a")).toEqual({ ...first.transactions[0], partitions: [] });
-    expect((await askWhenReady(cluster, id, "POST", "/transactions/a/abort")).body.result).toBe("no open transaction");
+    expect((await askWhenReady(cluster, id, "POST", "/transactions/a/abort?confirm=true")).body.result).toBe("no open transaction");
   }
-  expect((await ask(cluster, other, "DELETE", "/groups/new/offsets?topic=tea&partition=0")).body.partitions).toEqual([0]);
-  expect((await ask(cluster, other, "DELETE", "/groups/new")).status).toBe(200);
+  expect((await ask(cluster, other, "DELETE", "/groups/new/offsets?topic=tea&partition=0&confirm=true")).body.partitions).toEqual([0]);
+  expect((await ask(cluster, other, "DELETE", "/groups/new?confirm=true")).status).toBe(200);
   expect((await ask(cluster, other, "GET", "/groups/new")).status).toBe(404);
 });
 
@@ -238,7 +238,7 @@ test("the outcome of a forwarded change is unknown if the other node fails meanw
   await using cluster = await start();
   await produce(cluster, 1, [{ partition: 2, value: "a" }]);
   cluster.node(3).services.partitions.byName("tea", 2)!.deleteRecords = () => new Promise(() => queueMicrotask(() => cluster.kill(3)));
-  expect((await ask(cluster, 1, "DELETE", "/topics/tea/partitions/2/records?before=1")).status).toBe(504);
+  expect((await ask(cluster, 1, "DELETE", "/topics/tea/partitions/2/records?before=1&confirm=true")).status).toBe(504);
 });
 
 test.each(
@@ -246,7 +246,7 @@ test.each(
     ["Produce", "POST", "/topics/tea/records", { records: [{ partition: 2, value: "b" }] }],
     ["Fetch", "GET", "/topics/tea/partitions/2/records", undefined],
     ["ListOffsets", "POST", "/groups/new/offsets/reset", { to: { kind: "latest" }, dryRun: true }],
-    ["OffsetCommit", "POST", "/groups/new/offsets/reset", { to: { kind: "latest" } }],
+    ["OffsetCommit", "POST", "/groups/new/offsets/reset?confirm=true", { to: { kind: "latest" } }],
   ] as const,
 )("the %s handler gets the caller and the deadline of an HTTP request to any node", async (api, method, path, body) => {
   await using cluster = await start();
@@ -256,7 +256,7 @@ test.each(
   using handle = spyOn(HANDLERS.find((handler) => handler.api.name === api)!, "handle");
   for (const id of cluster.ids) {
     handle.mockClear();
-    expect((await askWhenReady(cluster, id, method, `${path}?timeoutMs=20000`, body)).status).toBe(200);
+    expect((await askWhenReady(cluster, id, method, `${path}${path.includes("?") ? "&" : "?"}timeoutMs=20000`, body)).status).toBe(200);
     expect(handle).toHaveBeenCalled();
     for (const [, { connection, deadline, services }] of handle.mock.calls as [unknown, RequestContext][]) {
       expect(connection).toMatchObject({ principal: "User:ANONYMOUS", remote: { host: "127.0.0.1" } });
@@ -281,7 +281,7 @@ test("concurrent requests keep their principals when they are forwarded", async 
 test("each node reports the sizes and offsets of all partitions, and null for those of a silent node", async () => {
   await using cluster = await start();
   await createGroup(cluster);
-  await askWhenReady(cluster, 1, "DELETE", "/topics/tea/partitions/2/records?before=1");
+  await askWhenReady(cluster, 1, "DELETE", "/topics/tea/partitions/2/records?before=1&confirm=true");
   const { body: topic } = await ask(cluster, 1, "GET", "/topics/tea");
   const sizes: number[] = topic.partitions.map(({ sizeBytes }: { sizeBytes: number }) => sizeBytes);
   expect(Math.min(...sizes)).toBeGreaterThan(0);

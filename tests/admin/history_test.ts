@@ -26,7 +26,8 @@ async function call(method: string, path: string, body?: unknown) {
   }
 }
 const get = (path: string) => call("GET", path);
-const reset = (group: string, topic: string, to: object) => call("POST", `/groups/${group}/offsets/reset`, { to, topics: [{ topic }] });
+const reset = (group: string, topic: string, to: object) =>
+  call("POST", `/groups/${group}/offsets/reset?confirm=true`, { to, topics: [{ topic }] });
 
 async function sample(): Promise<void> {
   for (const id of cluster.ids) await cluster.node(id).history.sample();
@@ -94,7 +95,7 @@ test("the lag in time is the age of the oldest unread record, also inside a batc
   const { groups, complete } = await get("/group-lags");
   expect(groups).toMatchObject([{ groupId: "a", topics: ["tea"], lag: 2 }, { groupId: "b", lag: 0, lagMs: 0 }, { groupId: "c" }]);
   expect([complete, Math.floor(groups[0].lagMs / HOUR_MS)]).toEqual([true, 2]);
-  await call("DELETE", "/topics/tea/partitions/0/records?before=2");
+  await call("DELETE", "/topics/tea/partitions/0/records?before=2&confirm=true");
   const [row] = (await get("/groups/a/offsets")).offsets;
   expect([row.startOffset, Math.floor(row.lagMs / HOUR_MS)]).toEqual([2, 1]);
 });
@@ -151,12 +152,13 @@ test("only a transaction that no coordinator knows is listed as hanging and abor
     expect((await get("/groups/c/offsets")).offsets).toMatchObject([{ endOffset: 1, lastStableOffset: 0 }]);
     const { producerId } = await get("/transactions/forgotten");
     const identity = { topic: "milk", partition: 0, producerId, startOffset: 0 };
-    const abort = async (body: object) => (await call("POST", "/hanging-transactions/abort", body)).result;
+    const abort = async (body: object) => (await call("POST", "/hanging-transactions/abort?confirm=true", body)).result;
     expect(await abort(identity)).toBe("no hanging transaction");
     await admin.deleteTopics(["__transaction_state"]);
     await cluster.until(({ topics }) => !topics.has("__transaction_state"));
     expect((await get(`/hanging-transactions?olderThanMs=${HOUR_MS}`)).transactions).toEqual([]);
     expect((await get("/hanging-transactions?olderThanMs=0")).transactions).toMatchObject([identity]);
+    expect((await ask(cluster, 1, "POST", "/hanging-transactions/abort", identity)).body.detail).toContain('"milk-0" from offset 0 on');
     expect([await abort({ ...identity, startOffset: 1 }), await abort(identity)]).toEqual(["no hanging transaction", "aborted"]);
     await reset("c", "milk", { kind: "offset", offset: 1 });
     // The marker is the only unread offset.

@@ -96,8 +96,11 @@ test("transactions are listed, shown and aborted", async () => {
     state: "Ongoing",
     partitions: [{ topic: "payments", partitions: [0] }],
   });
-  expect((await ask("POST", "/transactions/billing/abort")).body).toEqual({ transactionalId: "billing", result: "aborted" });
-  expect((await ask("POST", "/transactions/billing/abort")).body).toEqual({ transactionalId: "billing", result: "no open transaction" });
+  expect((await ask("POST", "/transactions/billing/abort?confirm=true")).body).toEqual({ transactionalId: "billing", result: "aborted" });
+  expect((await ask("POST", "/transactions/billing/abort?confirm=true")).body).toEqual({
+    transactionalId: "billing",
+    result: "no open transaction",
+  });
   const end = await client.call(EndTxn, { transactionalId: "billing", producerId, producerEpoch, committed: true });
   expect(errorName(end.errorCode)).toBe("PRODUCER_FENCED");
 });
@@ -109,7 +112,7 @@ test("transactions and groups with long ids are found by prefix and shown, and t
   const { producerId, producerEpoch } = await client.call(InitProducerId, { transactionalId: id, transactionTimeoutMs: 60_000 });
   const topics = [{ name: "payments", partitions: [0] }];
   await client.call(AddPartitionsToTxn, { transactions: [{ transactionalId: id, producerId, producerEpoch, topics }] });
-  await ask("POST", `/groups/${id}/offsets/reset`, { to: { kind: "latest" }, topics: [{ topic: "payments" }] });
+  await ask("POST", `/groups/${id}/offsets/reset?confirm=true`, { to: { kind: "latest" }, topics: [{ topic: "payments" }] });
 
   const shown = [`/transactions/${id}`, `/transactions?prefix=${id}`, `/groups/${id}`, `/groups?prefix=${id}`];
   expect(await Promise.all(shown.map(async (path) => (await ask("GET", path)).body))).toMatchObject([
@@ -118,7 +121,7 @@ test("transactions and groups with long ids are found by prefix and shown, and t
     { state: "Empty" },
     { groups: [{ state: "Empty" }] },
   ]);
-  expect((await ask("POST", `/transactions/${id}/abort`)).body.result).toBe("aborted");
+  expect((await ask("POST", `/transactions/${id}/abort?confirm=true`)).body.result).toBe("aborted");
 });
 
 describe("records", () => {
@@ -212,13 +215,13 @@ describe("records", () => {
   });
 
   test("are deleted before an offset, but not beyond the end", async () => {
-    expect((await ask("DELETE", "/topics/orders/partitions/1/records?before=1")).body.startOffset).toBe(1);
-    expect((await ask("DELETE", "/topics/orders/partitions/1/records?before=99")).body.kafkaError).toBe("OFFSET_OUT_OF_RANGE");
+    expect((await ask("DELETE", "/topics/orders/partitions/1/records?before=1&confirm=true")).body.startOffset).toBe(1);
+    expect((await ask("DELETE", "/topics/orders/partitions/1/records?before=99&confirm=true")).body.kafkaError).toBe("OFFSET_OUT_OF_RANGE");
   });
 });
 
 describe("groups", () => {
-  const reset = (body: object) => ask("POST", "/groups/billing/offsets/reset", body);
+  const reset = (body: object) => ask("POST", "/groups/billing/offsets/reset?confirm=true", body);
 
   test("are reset as planned by a dry run, and deleted", async () => {
     await ask("POST", "/topics/orders/records", { records: ["a", "b", "c"].map((value) => ({ partition: 2, value })) });
@@ -231,9 +234,9 @@ describe("groups", () => {
     expect((await reset({ to: { kind: "offset", offset: 77 } })).body.offsets[0]).toMatchObject({ after: 3, clamped: true });
     await reset({ to: { kind: "earliest" } });
     expect((await ask("GET", "/groups/billing")).body).toMatchObject({ state: "Empty", totalLag: 3, members: [] });
-    expect((await ask("DELETE", "/groups/billing/offsets?topic=orders&partition=2")).body.partitions).toEqual([2]);
+    expect((await ask("DELETE", "/groups/billing/offsets?topic=orders&partition=2&confirm=true")).body.partitions).toEqual([2]);
     await reset({ to: { kind: "earliest" }, topics });
-    expect((await ask("DELETE", "/groups/billing")).status).toBe(200);
+    expect((await ask("DELETE", "/groups/billing?confirm=true")).status).toBe(200);
     expect((await ask("GET", "/groups/billing")).status).toBe(404);
   });
 
@@ -252,9 +255,9 @@ describe("groups", () => {
       members: [{ clientHost: "/127.0.0.1", assignment: [{ topic: "payments", partitions: [0] }] }],
     });
     const topics = [{ topic: "payments" }];
-    const refused = await ask("POST", "/groups/readers/offsets/reset", { to: { kind: "earliest" }, topics });
+    const refused = await ask("POST", "/groups/readers/offsets/reset?confirm=true", { to: { kind: "earliest" }, topics });
     expect([refused.status, refused.body.kafkaError]).toEqual([409, "NON_EMPTY_GROUP"]);
-    expect((await ask("DELETE", "/groups/readers")).status).toBe(409);
+    expect((await ask("DELETE", "/groups/readers?confirm=true")).status).toBe(409);
   });
 
   test.each([-1, -2, -(2n ** 63n)])("have no lag in a partition with the negative offset %p", async (negative) => {
@@ -301,7 +304,7 @@ describe("groups", () => {
 
 describe("settings", () => {
   test("are set and removed, and show their sources", async () => {
-    const set = await ask("PATCH", "/topics/payments/configs", { set: { "retention.ms": 1000 } });
+    const set = await ask("PATCH", "/topics/payments/configs?confirm=true", { set: { "retention.ms": 1000 } });
     expect(set.body.configs).toMatchObject([{ name: "retention.ms", value: "1000", source: "topic" }]);
     const removed = await ask("PATCH", "/topics/payments/configs", { remove: ["retention.ms"] });
     expect(removed.body.configs).toMatchObject([{ source: "default" }]);
@@ -316,7 +319,7 @@ describe("settings", () => {
       const before = await ask("GET", `${path}?prefix=${name}`);
       const expected = await ask("PATCH", path, { ...change, validateOnly: true });
       expect((await ask("GET", `${path}?prefix=${name}`)).body).toEqual(before.body);
-      expect([expected.status, expected.body]).toEqual([200, (await ask("PATCH", path, change)).body]);
+      expect([expected.status, expected.body]).toEqual([200, (await ask("PATCH", `${path}?confirm=true`, change)).body]);
     }
   });
 

@@ -133,7 +133,7 @@ test("a tail sends only new matches, includes new partitions, and ends with its 
   await fetch(`${base}/gone/partitions`, { method: "PUT", headers: { "content-type": "application/json" }, body: '{"count":2}' });
   await broker.produce("gone", [{ key: "2", value: "coffee", partition: 0 }, { key: "3", value: "tea", partition: 1 }]);
   expect((await take(events, 1)).keys).toEqual([3]);
-  await fetch(`${base}/gone`, { method: "DELETE" });
+  await fetch(`${base}/gone?confirm=true`, { method: "DELETE" });
   expect((await Array.fromAsync(events)).at(-1)).toMatchObject({ type: "problem", data: { status: 404 } });
 });
 

@@ -78,7 +78,7 @@ test("a new leader neither reads nor deletes records before it knows the end of 
   Object.defineProperties(partition, { highWatermark: { value: 0 }, isHighWatermarkCurrent: { value: false } });
   const answers = [
     await ask(cluster, node, "GET", "/topics/tea/partitions/0/records?offset=1"),
-    await ask(cluster, node, "DELETE", "/topics/tea/partitions/0/records?before=latest"),
+    await ask(cluster, node, "DELETE", "/topics/tea/partitions/0/records?before=latest&confirm=true"),
   ];
   expect(answers.map(({ status }) => status)).toEqual([503, 503]);
 });
@@ -135,7 +135,9 @@ test("an abort does not report a transaction as aborted that is committed after 
     expect((await commit()).error).toBe("NONE");
     return 1_000_000 as ProducerId;
   };
-  expect((await ask(cluster, node, "POST", "/transactions/billing-1/abort")).body).toMatchObject({ result: "no open transaction" });
+  expect((await ask(cluster, node, "POST", "/transactions/billing-1/abort?confirm=true")).body).toMatchObject({
+    result: "no open transaction",
+  });
 });
 
 test("an abort that has started and does not complete has status 504", async () => {
@@ -151,7 +153,7 @@ test("an abort that has started and does not complete has status 504", async () 
   const partitions = new Map([["mate", [0]]]);
   const request = { transactionalId: "billing-1", producerId, producerEpoch, version: 2, partitions, isCheck: false };
   await transactions.addPartitions(request, io.deadlines.in("test", 30_000));
-  const { status } = await ask(cluster, node, "POST", "/transactions/billing-1/abort");
+  const { status } = await ask(cluster, node, "POST", "/transactions/billing-1/abort?confirm=true");
   expect([status, transactions.describe("billing-1").stored!.state]).toEqual([504, "PrepareAbort"]);
 });
 

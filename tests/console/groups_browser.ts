@@ -4,7 +4,7 @@ import type { Page } from "playwright-core";
 import { Admin, Consumer, Producer } from "../../mod.ts";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
-import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit } from "./support.ts";
+import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit, submitLoss } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -72,11 +72,11 @@ test("a user finds out why a group is behind, replays a day, and deletes the gro
   await page.getByLabel("New position").selectOption("day");
   await page.getByText("The group will read 1 record again").waitFor();
   expect((await call(cluster, "GET", `${path}/offsets`)).offsets).toMatchObject([{ committedOffset: 3 }]);
-  await submit(page, "Reset offsets");
+  await submitLoss(page, "Reset offsets", /read [\d,]+ records again/);
   expect((await call(cluster, "GET", `${path}/offsets`)).offsets).toMatchObject([{ committedOffset: 2 }]);
 
   await click(page, "Delete offsets");
-  await submit(page, "Delete offsets");
+  await submitLoss(page, "Delete offsets", "loses its position");
   await page.getByText("The lag appears when").waitFor();
   await click(page, "Delete group");
   await submit(page, "Delete group");
@@ -112,10 +112,10 @@ test("open and hanging transactions are listed and aborted", async () => {
   await checkView(page, "transactions");
   await click(page, "Abort slow");
   await page.getByText("has written to ledger:0").waitFor();
-  await submit(page, "Abort transaction");
+  await submitLoss(page, "Abort transaction", 'open transaction of "slow"');
   await page.getByText("No open transactions").waitFor();
   await abortHanging.click();
-  await submit(page, "Abort transaction");
+  await submitLoss(page, "Abort transaction", 'has written to "ledger-0"');
   await page.getByText("No hanging transactions").waitFor();
   expect(await call(cluster, "GET", "/topics/ledger/partitions/0/records")).toMatchObject({ highWatermark: 4, lastStableOffset: 4 });
 });

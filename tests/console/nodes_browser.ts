@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Producer } from "../../lib/connect.ts";
 import { createTopic } from "../node/orders.ts";
 import { TestCluster } from "../support/cluster.ts";
-import { checkView, click, consoleUrl, openConsole, submit } from "./support.ts";
+import { checkView, click, consoleUrl, openConsole, submit, submitLoss } from "./support.ts";
 
 test("an administrator sees the plan, removes a node with progress, and cancels that", async () => {
   const settings = { "admin.listener": "127.0.0.1:0", "balance.enable": "false", "move.bytes.per.second": "1024" };
@@ -19,7 +19,7 @@ test("an administrator sees the plan, removes a node with progress, and cancels 
   await checkView(page, "nodes");
 
   await click(page, "Remove node 3");
-  await submit(page, "Remove node");
+  await submitLoss(page, "Remove node", "Removes node 3 for good");
   await page.getByRole("table", { name: "Running moves" }).getByRole("progressbar").first().waitFor();
   await checkView(page, "nodes-leaving");
   await click(page, "Keep node 3");

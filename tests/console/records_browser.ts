@@ -15,6 +15,19 @@ async function createTopic(name: string) {
   return cluster;
 }
 
+test("a record that is sent again stays in its partition, whatever its key is", async () => {
+  const cluster = await createTopic("again");
+  // The node would choose the same partition for both.
+  const records = [0, 1].map((partition) => ({ partition, key: "same", value: `in ${partition}` }));
+  expect((await ask(cluster, 1, "POST", "/topics/again/records", { records })).status).toBe(200);
+  for (const { partition } of records) {
+    await using page = await openConsole(`${consoleUrl(cluster)}#/topics/again/records?record=${partition}:0`);
+    await click(page, "Send again");
+    await click(page, "Send");
+    await page.getByText(`Wrote offset 1 to partition ${partition}`).waitFor();
+  }
+});
+
 test("a user finds one order, reads it exactly, exports it and sends it again", async () => {
   const cluster = await createTopic("shop");
   await createTopic("shop-retry");

@@ -6,7 +6,7 @@ import { configureLog, logOf, LogRing } from "../../lib/telemetry/mod.ts";
 import { Broker } from "../../mod.ts";
 import { basic, send } from "../security/http_client.ts";
 import { TestCluster } from "../support/cluster.ts";
-import { checkView, consoleUrl, openConsole } from "./support.ts";
+import { checkView, consoleUrl, openConsole, submitLoss } from "./support.ts";
 
 const HOSTILE = "<img src=x onerror=alert(1)>/%2F\u202e";
 
@@ -46,7 +46,7 @@ test("an administrator creates a user with ACLs and a quota, and deletes them", 
   await page.getByRole("cell", { name: HOSTILE, exact: true }).waitFor();
   await checkView(page, "users");
   await press(page, `Delete ${HOSTILE}`);
-  await press(page, "Delete user");
+  await submitLoss(page, "Delete user", "Deletes the password");
   await page.getByText("Deleted the user").waitFor();
   expect(await listed("users")).toMatchObject([{ name: "admin" }, { name: "alice" }]);
 
@@ -60,7 +60,7 @@ test("an administrator creates a user with ACLs and a quota, and deletes them", 
   await page.getByRole("cell", { name: 'groups that start with "bill"', exact: true }).waitFor();
   await checkView(page, "acls");
   await press(page, 'Delete: Allow User:billing "read" on groups that start with "bill"');
-  await press(page, "Delete ACL");
+  await submitLoss(page, "Delete ACL", "Deletes 1 ACL");
   await page.getByText("Deleted the ACL").waitFor();
   expect(await listed("acls")).toMatchObject([{ resourceName: "ord", patternType: "prefixed" }, { resourceName: "orders" }]);
 

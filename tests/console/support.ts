@@ -76,3 +76,13 @@ export async function submit(page: Page, name: string): Promise<void> {
   await page.getByRole("dialog").getByRole("button", { name, exact: true }).click();
   await page.getByRole("dialog").waitFor({ state: "detached" });
 }
+
+/** Submits a dialog whose request would lose data. Waits for the node's description of the loss, and accepts it. */
+export async function submitLoss(page: Page, name: string, loss: string | RegExp): Promise<void> {
+  await page.getByRole("dialog").getByRole("button", { name, exact: true }).click();
+  await lossDialog(page).getByText(loss).waitFor();
+  await click(page, "Accept the loss");
+  await page.getByRole("dialog").first().waitFor({ state: "detached" });
+}
+
+export const lossDialog = (page: Page) => page.getByRole("dialog", { name: "This cannot be undone" });

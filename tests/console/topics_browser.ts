@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
-import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit } from "./support.ts";
+import { checkView, click, consoleUrl, lossDialog, open, openConsole, sharedCluster, submit, submitLoss } from "./support.ts";
 
 test("an empty cluster shows its addresses and creates sample data, which stays visible when a node dies", async () => {
   await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1" } });
@@ -64,14 +64,42 @@ test("a user creates a topic, changes it, deletes records, and deletes it", asyn
   await click(page, "Delete records");
   await page.getByRole("dialog").getByLabel("Partition").selectOption("0");
   await page.getByLabel("Before offset").fill("2");
-  await submit(page, "Delete 2 records");
+  await submitLoss(page, "Delete 2 records", 'Deletes 2 records of "lifecycle-0"');
   expect((await get("")).partitions).toMatchObject([{ startOffset: 2, highWatermark: 3 }, { partition: 1 }]);
 
   await click(page, "Delete topic");
   await page.getByRole("dialog").getByText("1 record (").waitFor();
   await page.getByLabel('Type "lifecycle" to confirm').fill("lifecycle");
-  await submit(page, "Delete");
+  await submitLoss(page, "Delete", 'Deletes topic "lifecycle" with 1 record');
   expect((await get("")).status).toBe(404);
+});
+
+test("a shorter retention and fewer replicas need a confirmation that names the loss and the cluster", async () => {
+  const cluster = await sharedCluster();
+  const get = async () => (await ask(cluster, 2, "GET", "/topics/careful")).body;
+  await ask(cluster, 1, "PUT", "/topics/careful", { partitions: 2, replicationFactor: 3 });
+  const records = [0, 1].map((partition) => ({ partition, value: "a" }));
+  expect((await ask(cluster, 1, "POST", "/topics/careful/records", { records })).status).toBe(200);
+  await using page = await openConsole(`${consoleUrl(cluster)}#/topics/careful/settings`);
+  await click(page, "Edit retention.ms");
+  await page.getByLabel("Value").fill("1 h");
+  await click(page, "Save");
+  await lossDialog(page).getByText('In topic "careful", this deletes from now on: records older than 1 hour.').waitFor();
+  await lossDialog(page).getByText(cluster.node(1).controller.image.clusterId).waitFor();
+  await checkView(page, "loss");
+  // A second Enter must not accept the loss.
+  await page.keyboard.press("Enter");
+  await lossDialog(page).waitFor({ state: "detached" });
+  expect((await get()).configs).toEqual({});
+  await submitLoss(page, "Save", "records older than 1 hour");
+  expect((await get()).configs).toEqual({ "retention.ms": "3600000" });
+
+  await click(page, "Delete records");
+  await submitLoss(page, "Delete 2 records", '"careful-1"');
+  expect((await get()).recordCount).toBe(0);
+  await click(page, "Change replicas");
+  await page.getByLabel("Replicas of each partition").fill("1");
+  await submitLoss(page, "Change", "keeps 1 of 3 replicas");
 });
 
 test("a user changes a setting of all nodes, and sees its source on one node", async () => {

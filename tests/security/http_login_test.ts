@@ -147,7 +147,7 @@ describe("operations", () => {
     expect(await statusWith("alice-secret")).toBe(200);
     await node.ask(ADMIN, "PUT /v1/users/alice", { password: "new" });
     expect([await statusWith("alice-secret"), await statusWith("new")]).toEqual([401, 200]);
-    expect((await node.ask(ADMIN, "DELETE /v1/users/alice")).status).toBe(200);
+    expect((await node.ask(ADMIN, "DELETE /v1/users/alice?confirm=true")).status).toBe(200);
     expect([await statusWith("new"), (await node.ask(ADMIN, "DELETE /v1/users/alice")).status]).toEqual([401, 404]);
     expect((await node.ask(ADMIN, "GET /v1/users")).body.users).toEqual([{
       name: "admin",
@@ -186,7 +186,7 @@ describe("operations", () => {
     const page = (await node.ask(ADMIN, "GET /v1/acls?resourceName=tea&patternType=match&limit=1")).body;
     expect([page.acls, (await node.ask(ADMIN, `GET /v1/acls?cursor=${page.nextCursor}`)).body.acls]).toEqual([[allow], [deny]]);
     expect((await node.ask(ADMIN, "DELETE /v1/acls")).status).toBe(400);
-    expect((await node.ask(ADMIN, "DELETE /v1/acls?resourceName=tea")).body.acls).toEqual([deny]);
+    expect((await node.ask(ADMIN, "DELETE /v1/acls?resourceName=tea&confirm=true")).body.acls).toEqual([deny]);
     expect((await node.ask(ADMIN, "GET /v1/acls")).body.acls).toEqual([allow]);
   });
 

@@ -33,7 +33,11 @@ test("a session expires with its token or after 12 hours, and a user has a limit
 
 test("a session ends with a logout, a new password, or the deletion of its user", async () => {
   await using node = await start();
-  for (const [request, body] of [["DELETE /v1/session"], ["PUT /v1/users/alice", { password: users.alice }], ["DELETE /v1/users/alice"]]) {
+  for (
+    const [request, body] of [["DELETE /v1/session"], ["PUT /v1/users/alice", { password: users.alice }], [
+      "DELETE /v1/users/alice?confirm=true",
+    ]]
+  ) {
     const session = cookieOf(await node.ask(basic("alice"), "POST /v1/session"));
     expect((await node.ask(session, "GET /v1/me")).body).toMatchObject({ principal: "User:alice", hasSession: true });
     expect((await node.ask(session, request as string, body)).status).toBe(200);

@@ -57,7 +57,8 @@ const ABOUT = {
     description:
       "Manages topics, records, consumer groups and settings, and shows the state of a node. Requests and responses are JSON. Errors are " +
       "problem bodies (RFC 9457). Their `detail` says what to do, and a rejected request has changed nothing. Lists are paged with " +
-      "`limit` and `cursor`. PUT and DELETE requests can be repeated safely; POST and PATCH requests accept an `Idempotency-Key`. Web " +
+      "`limit` and `cursor`. PUT and DELETE requests can be repeated safely; POST and PATCH requests accept an `Idempotency-Key`. A " +
+      "request that would lose data gets status 409 with a description of the loss, unless it has `confirm=true`. Web " +
       "pages of other origins have no access.",
     license: { name: "Apache-2.0", identifier: "Apache-2.0" },
   },

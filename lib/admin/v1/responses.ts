@@ -90,6 +90,7 @@ export type TopicPage = Json<typeof topics.TopicPage>;
 export type CreatedTopics = Json<typeof topics.CreatedTopics>;
 export type DeletedTopic = Json<typeof topics.DeletedTopic>;
 export type Topic = Json<typeof topics.Topic>;
+export type AbortedTransaction = Json<typeof transactions.Aborted>;
 export type TransactionDetail = Json<typeof transactions.TransactionDetail>;
 export type TransactionPage = Json<typeof transactions.TransactionPage>;
 export type VersionLevel = Json<typeof upgrade.VersionLevel>;

@@ -38,7 +38,10 @@ export class HttpAdmin {
   }
 
   deleteTopic(topic: string): Promise<HttpResult> {
-    return this.#change({ change: "deleteTopic", topic, partition: 0, detail: "" }, { method: "DELETE", path: `/v1/topics/${topic}` });
+    return this.#change({ change: "deleteTopic", topic, partition: 0, detail: "" }, {
+      method: "DELETE",
+      path: `/v1/topics/${topic}?confirm=true`,
+    });
   }
 
   growTopic(topic: string, count: number): Promise<HttpResult> {
@@ -50,12 +53,12 @@ export class HttpAdmin {
   alterConfig(topic: string, name: string, value: string | null): Promise<HttpResult> {
     const change = { change: "alterConfig", topic, partition: 0, detail: `${name}=${value ?? ""}` } as const;
     const body = value === null ? { remove: [name] } : { set: { [name]: value } };
-    return this.#change(change, { method: "PATCH", path: `/v1/topics/${topic}/configs`, body });
+    return this.#change(change, { method: "PATCH", path: `/v1/topics/${topic}/configs?confirm=true`, body });
   }
 
   async deleteRecords(topic: string, partition: number, before: number): Promise<void> {
     const change = { change: "deleteRecords", topic, partition, detail: String(before) } as const;
-    const path = `/v1/topics/${topic}/partitions/${partition}/records?before=${before}`;
+    const path = `/v1/topics/${topic}/partitions/${partition}/records?before=${before}&confirm=true`;
     const invokedAt = this.#client.world.now;
     const { outcome, response } = await this.#change(change, { method: "DELETE", path });
     if (outcome === "ok") {
@@ -66,7 +69,7 @@ export class HttpAdmin {
   deleteGroup(group: string): Promise<HttpResult> {
     return this.#change({ change: "deleteGroup", topic: group, partition: 0, detail: "" }, {
       method: "DELETE",
-      path: `/v1/groups/${group}`,
+      path: `/v1/groups/${group}?confirm=true`,
     });
   }
 
@@ -159,7 +162,11 @@ export class HttpAdmin {
     const event = { kind: "committed", group, member: "", generation: -1, topic, partition, offset } as const;
     const complete = this.#client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown" }));
     const body = { to: { kind: "offset", offset }, topics: [{ topic, partitions: [partition] }] };
-    const { outcome, response } = await this.client.change({ method: "POST", path: `/v1/groups/${group}/offsets/reset`, body });
+    const { outcome, response } = await this.client.change({
+      method: "POST",
+      path: `/v1/groups/${group}/offsets/reset?confirm=true`,
+      body,
+    });
     if (outcome === "ok" && response!.body.offsets[0].after !== offset) {
       this.#client.world.fail(`${topic}-${partition}: was reset to ${response!.body.offsets[0].after} instead of ${offset}`);
     }

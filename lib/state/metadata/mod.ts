@@ -3,6 +3,7 @@ export * from "./commands.ts";
 export { decodeCommand, decodeReply, encodeCommand, encodeReply } from "./command_codec.ts";
 
 export { deltaBetween } from "./delta.ts";
+export { refusalOfRemoval } from "./nodes/decide_leaving.ts";
 export { preferredElectionResult } from "./partitions/decide_leaders.ts";
 export { mayElectPreferred } from "./partitions/leadership.ts";
 export { hasPartitionsToHandOver, worksWithout } from "./partitions/full_disk.ts";

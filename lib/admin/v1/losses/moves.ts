@@ -1,5 +1,6 @@
-/** Describes the copies of records that moves delete without a replacement. */
-import { type MetadataImage, targetReplicas } from "../../../state/mod.ts";
+/** Describes the replicas that moves and removals of nodes delete. */
+import type { NodeId } from "../../../protocol/mod.ts";
+import { type MetadataImage, refusalOfRemoval, targetReplicas } from "../../../state/mod.ts";
 import { counted, someOf } from "./words.ts";
 
 interface WantedMove {
@@ -23,4 +24,16 @@ export function lossOfMoves({ topics }: MetadataImage, moves: readonly WantedMov
   if (shrinking.length === 0) return null;
   const risk = shrinking.some(({ keepsOne }) => keepsOne) ? " With one replica, the loss of one disk loses all records." : "";
   return `Deletes replicas of ${counted(shrinking.length, "partition")}: ${someOf(shrinking.map(({ text }) => text), "; ")}.${risk}`;
+}
+
+/** Returns null if the nodes are leaving already, or if their removal will be refused. */
+export function lossOfRemoval(image: MetadataImage, ids: readonly NodeId[]): string | null {
+  const removed = [...new Set(ids)].filter((id) => !image.leaving.has(id));
+  if (removed.length === 0 || refusalOfRemoval(image, ids) !== null) return null;
+  const partitions = [...image.topics.values()].flatMap((topic) => topic.partitions);
+  const replicaCount = partitions.reduce((sum, { replicas }) => sum + replicas.filter((id) => removed.includes(id)).length, 0);
+  const brokerCount = [...image.brokers.keys()].filter((id) => !removed.includes(id) && !image.leaving.has(id)).length;
+  const shrinks = partitions.some((partition) => targetReplicas(partition).length > brokerCount);
+  return `Removes node ${removed.join(" and node ")} for good, and deletes ${counted(replicaCount, "replica")} there when other nodes ` +
+    `have taken over.${shrinks ? ` The offsets of groups and other internal data keep only ${counted(brokerCount, "replica")}.` : ""}`;
 }

@@ -10,8 +10,10 @@ import {
   RESOURCE_TYPES,
   WILDCARD,
 } from "../../../protocol/mod.ts";
+import type { Deadline } from "../../../io/mod.ts";
 import { onCluster } from "../access.ts";
 import { changeAccess, requireCurrentMetadata } from "../change_access.ts";
+import { counted, someOf } from "../losses/words.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { field, flag, orNull } from "../params.ts";
@@ -125,18 +127,31 @@ function changeAclsRoutes(api: Api, services: Services): void {
     description: "Deletes the ACLs that a list with the same parameters shows. Needs `principal` or `resourceName`.",
     query: filter,
     access: [onCluster("alter")],
+    loses: async ({ query, deadline }) => lossOfAcls(await aclsToDelete(services, query as AclFilter, deadline)),
     answer: Acls,
     answers: { 200: "The deleted ACLs" },
     problems: [507],
   }, async ({ query, deadline }) => {
-    if (query.principal === undefined && query.resourceName === undefined) {
-      throw new Refused("INVALID_REQUEST", 'Cannot delete the ACLs of all principals and resources: give "principal" or "resourceName"');
-    }
-    await requireCurrentMetadata(services, deadline);
-    const acls = matching(services, query as AclFilter);
+    const acls = await aclsToDelete(services, query as AclFilter, deadline);
     await changeAccess(services, acls.map((acl) => ({ type: "aclChanged", acl, isPresent: false })), deadline);
     return { status: 200, body: { acls } };
   });
+}
+
+async function aclsToDelete(services: Services, query: AclFilter, deadline: Deadline) {
+  if (query.principal === undefined && query.resourceName === undefined) {
+    throw new Refused("INVALID_REQUEST", 'Cannot delete the ACLs of all principals and resources: give "principal" or "resourceName"');
+  }
+  await requireCurrentMetadata(services, deadline);
+  return matching(services, query);
+}
+
+function lossOfAcls(acls: readonly z.output<typeof Acl>[]): string | null {
+  if (acls.length === 0) return null;
+  const texts = acls.map(({ permission, principal, operation, resourceType, resourceName, patternType }) =>
+    `${permission} ${principal} to ${operation} ${resourceType} "${resourceName}${patternType === "prefixed" ? "*" : ""}"`
+  );
+  return `Deletes ${counted(acls.length, "ACL")}: ${someOf(texts, "; ")}.`;
 }
 
 function checkAclsRoute(api: Api, { authorizer, settings }: Services): void {

@@ -7,6 +7,7 @@ import { type NodeId, nodeId } from "../../../protocol/mod.ts";
 import { MOVE_REASONS, refusalBelowLevel, type Row, Spread, VERSION_LEVELS } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
 import { onCluster } from "../access.ts";
+import { lossOfRemoval } from "../losses/moves.ts";
 import type { Api } from "../operation.ts";
 import { count, field, flag, partitionIndex, text, topicName } from "../params.ts";
 import { Refused } from "../status.ts";
@@ -135,6 +136,8 @@ export function removalRoutes(api: Api, { controller }: Services): void {
       body: Removal,
       access: [onCluster("alter")],
       audited: ({ body }) => ({ nodes: body.nodes }),
+      ...isLeaving &&
+        { loses: ({ body }: { readonly body: z.output<typeof Removal> }) => lossOfRemoval(controller.image, body.nodes.map(nodeId)) },
       answer: Leaving,
       answers: { 200: isLeaving ? "The removal has started" : "The nodes stay" },
       problems: [404],

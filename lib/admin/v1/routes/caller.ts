@@ -14,6 +14,7 @@ const RESOURCES_MAX = 500;
 const principal = text("Name of the caller in ACLs; `User:ANONYMOUS` without a login", "User:alice");
 export const Me = z.object({
   principal,
+  clusterId: text("Id of the cluster, so that a confirmation can name it", "5L6g3nShT-eMCtK--X86sw"),
   isUnrestricted: flag("Whether the caller has all permissions, because it is a super user or because ACLs are not enforced", false),
   isReadOnly: flag("Whether this node refuses all changes over HTTP (`admin.read.only`)", false),
   acceptsLogin: flag("False if this node has no ACLs and needs no login, so that it ignores credentials"),
@@ -38,7 +39,7 @@ export function callerRoutes(api: Api, services: Services): void {
   sessionRoutes(api, services);
 }
 
-function identityRoutes(api: Api, { authorizer, settings, nodeSettings }: Services): void {
+function identityRoutes(api: Api, { authorizer, controller, settings, nodeSettings }: Services): void {
   const acceptsLogin = isHttpRestricted(nodeSettings);
   api.add({
     ...common,
@@ -53,7 +54,8 @@ function identityRoutes(api: Api, { authorizer, settings, nodeSettings }: Servic
     const { reason } = authorizer.decide({ principal, host: remote.host, operation: "all", resourceType: "cluster", resourceName: "" });
     const isUnrestricted = reason === "super-user" || !authorizer.isOn || settings.authorizerLogOnly;
     const hasSession = proof !== undefined && "session" in proof;
-    return { status: 200, body: { principal, isUnrestricted, isReadOnly: settings.adminReadOnly, acceptsLogin, hasSession } };
+    const { clusterId } = controller.image;
+    return { status: 200, body: { principal, clusterId, isUnrestricted, isReadOnly: settings.adminReadOnly, acceptsLogin, hasSession } };
   });
 
   api.add({

@@ -1,10 +1,11 @@
 /** Operations that list and change the settings of topics and brokers. The `config` module defines the settings. */
 import { z } from "@hono/zod-openapi";
-import { type Services, settingsOf } from "../../../broker/mod.ts";
+import { type Call, type Services, settingsOf } from "../../../broker/mod.ts";
 import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, isDefault } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import type { ConfigOperation, ConfigResourceType } from "../../../state/mod.ts";
+import type { ConfigOperation } from "../../../state/mod.ts";
 import { onCluster, onTopic } from "../access.ts";
+import { lossOfSettingsChange } from "../losses/records.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { booleanParam, brokerParam, field, flag, text, topicName, validateOnly } from "../params.ts";
@@ -66,9 +67,11 @@ const query = {
 };
 
 interface Resource {
-  readonly type: ConfigResourceType;
+  readonly type: "topic" | "broker";
   readonly name: string;
 }
+
+const ALL_BROKERS: Resource = { type: "broker", name: "" };
 
 const changes =
   "Checks all changes before it applies any. They are in effect when the response arrives, which contains the changed settings.";
@@ -121,6 +124,7 @@ function topicConfigRoutes(api: Api, services: Services): void {
     body: ConfigChange,
     access: [onTopic("alter-configs")],
     audited,
+    loses: ({ params, body, ...call }) => lossOf(services, ofTopic(services, params), body, call),
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [404, 507],
@@ -154,6 +158,7 @@ function brokerConfigRoutes(api: Api, services: Services): void {
     body: ConfigChange,
     access: [onCluster("alter-configs")],
     audited,
+    loses: ({ params, body, ...call }) => lossOf(services, ofBroker(services, params), body, call),
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [404, 507],
@@ -172,7 +177,7 @@ function clusterConfigRoutes(api: Api, services: Services): void {
     access: [onCluster("describe-configs")],
     answer: ConfigPage,
     answers: { 200: "A page of settings" },
-  }, ({ query }) => ({ status: 200, body: listed(services, { type: "broker", name: "" }, query) }));
+  }, ({ query }) => ({ status: 200, body: listed(services, ALL_BROKERS, query) }));
 
   api.add({
     method: "patch",
@@ -184,10 +189,11 @@ function clusterConfigRoutes(api: Api, services: Services): void {
     body: ConfigChange,
     access: [onCluster("alter-configs")],
     audited,
+    loses: ({ body, ...call }) => lossOf(services, ALL_BROKERS, body, call),
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [507],
-  }, async ({ body, deadline }) => ({ status: 200, body: await changed(services, { type: "broker", name: "" }, body, deadline) }));
+  }, async ({ body, deadline }) => ({ status: 200, body: await changed(services, ALL_BROKERS, body, deadline) }));
 }
 
 function rowsOf(services: Services, { type, name }: Resource, planned: readonly ConfigOperation[] = []): readonly ConfigRow[] {
@@ -206,18 +212,29 @@ function listed(
   return { configs: rows.map(view), nextCursor };
 }
 
+/** Makes the change, or only checks it with `validateOnly`. Returns its operations. @throws {Refused} */
+async function execute({ controller }: Services, resource: Resource, body: z.output<typeof ConfigChange>, deadline: Deadline) {
+  const operations = [
+    ...Object.entries(body.set ?? {}).map(([name, value]) => ({ name, operation: "set" as const, value })),
+    ...(body.remove ?? []).map((name) => ({ name, operation: "delete" as const, value: null })),
+  ];
+  const rows = await controller.changeConfigs([{ ...resource, operations, replaceAll: false }], body.validateOnly, deadline);
+  for (const row of rows) if (!row.ok) throw new Refused(row.error, row.message);
+  return operations;
+}
+
+async function lossOf(services: Services, resource: Resource, body: z.output<typeof ConfigChange>, call: Call): Promise<string | null> {
+  const operations = await execute(services, resource, { ...body, validateOnly: true }, call.deadline);
+  return await lossOfSettingsChange(services, { ...resource, operations }, call);
+}
+
 async function changed(
   services: Services,
   resource: Resource,
   body: z.output<typeof ConfigChange>,
   deadline: Deadline,
 ): Promise<z.output<typeof ConfigPage>> {
-  const operations = [
-    ...Object.entries(body.set ?? {}).map(([name, value]) => ({ name, operation: "set" as const, value })),
-    ...(body.remove ?? []).map((name) => ({ name, operation: "delete" as const, value: null })),
-  ];
-  const rows = await services.controller.changeConfigs([{ ...resource, operations, replaceAll: false }], body.validateOnly, deadline);
-  for (const row of rows) if (!row.ok) throw new Refused(row.error, row.message);
+  const operations = await execute(services, resource, body, deadline);
   const named = new Set(operations.map(({ name }) => name));
   const after = rowsOf(services, resource, body.validateOnly ? operations : []);
   return { configs: after.filter(({ name }) => named.has(name)).map(view), nextCursor: null };

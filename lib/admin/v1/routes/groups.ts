@@ -1,12 +1,13 @@
 /** Operations on consumer groups: list, show, delete, and reset offsets. */
 import { errorName, int64ToJson, ListGroups, totalLag } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
-import { LATEST, leaderOffsets, type Services, withLag } from "../../../broker/mod.ts";
+import { type Call, LATEST, leaderOffsets, type PartitionName, type Services, withLag } from "../../../broker/mod.ts";
 import { checkPermission } from "../../denial.ts";
 import { type LagSources, positionsOf } from "../../lag/positions.ts";
 import { committedOf, groupNamed, groupOf } from "../groups/committed.ts";
 import { applyReset, hasMembers, planReset } from "../groups/reset.ts";
 import { onGroup, visibleTopic } from "../access.ts";
+import { lossOfOffsets, lossOfReset } from "../losses/offsets.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
 import {
@@ -246,6 +247,11 @@ function deleteGroupRoute(api: Api, services: Services): void {
     description: "Deletes a group and its offsets. The group must have no members.",
     params: { group: groupId },
     access: [onGroup("delete")],
+    loses: async ({ params, ...call }) => {
+      const { groupId, members } = await groupNamed(services, params.group, call.deadline);
+      if (members.length > 0) throw new Refused("NON_EMPTY_GROUP", hasMembers(groupId));
+      return await lossOfOffsets(services, groupId, () => true, call);
+    },
     answer: DeletedGroup,
     answers: { 200: "The deleted group" },
     problems: [404, 409, 507],
@@ -313,6 +319,11 @@ function deleteGroupOffsetsRoute(api: Api, services: Services): void {
     params: { group: groupId },
     query: { topic: topicName, partition: partitionParam.optional() },
     access: [onGroup("delete"), { operation: "read", type: "topic", namesIn: ({ query }) => [query.topic] }],
+    loses: async ({ params, query, ...call }) => {
+      const { groupId } = await groupNamed(services, params.group, call.deadline);
+      const isDeleted = ({ topic, partition }: PartitionName) => topic === query.topic && partition === (query.partition ?? partition);
+      return await lossOfOffsets(services, groupId, isDeleted, call);
+    },
     answer: DeletedOffsets,
     answers: { 200: "The deleted offsets. Missing ones are ignored" },
     problems: [404, 409, 507],
@@ -349,20 +360,14 @@ function resetGroupOffsetsRoute(api: Api, services: Services): void {
     body: Reset,
     access: [onGroup("read"), { operation: "read", type: "topic", namesIn: ({ body }) => body.topics?.map(({ topic }) => topic) ?? [] }],
     audited: ({ body: { to, topics, dryRun } }) => dryRun ? null : { to: to.kind, topics: topics?.map(({ topic }) => topic) ?? "all" },
+    loses: async ({ params: { group }, body, ...call }) =>
+      lossOfReset(services, group, await checkedReset(services, group, body, call), call),
     answer: ResetResult,
     answers: { 200: "The changes, or the planned ones" },
     problems: [404, 409, 507],
   }, async ({ params, body, caller, deadline }) => {
     const id = params.group;
-    const group = await groupOf(services, id, deadline);
-    if (group !== null && group.members.length > 0) throw new Refused("NON_EMPTY_GROUP", hasMembers(id));
-    if (group === null && body.topics === undefined) {
-      throw new Refused("GROUP_ID_NOT_FOUND", `There is no group "${id}": set "topics" to create offsets for it`);
-    }
-    const steps = await planReset(services, id, { to: body.to, topics: body.topics ?? null }, { caller, deadline });
-    // The access rule has checked only the topics that the request names.
-    const others = new Set(body.topics === undefined ? steps.map(({ topic }) => topic) : []);
-    for (const topic of others) checkPermission(services.authorizer, caller, "read", "topic", topic);
+    const steps = await checkedReset(services, id, body, { caller, deadline });
     if (!body.dryRun) {
       const { error } = await services.groups.locate(id, deadline);
       if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");
@@ -379,4 +384,18 @@ function resetGroupOffsetsRoute(api: Api, services: Services): void {
     }));
     return { status: 200, body: { groupId: id, dryRun: body.dryRun, offsets } };
   });
+}
+
+/** Returns the steps of a reset that the caller may make now. @throws {Refused} */
+async function checkedReset(services: Services, id: string, body: z.output<typeof Reset>, { caller, deadline }: Call) {
+  const group = await groupOf(services, id, deadline);
+  if (group !== null && group.members.length > 0) throw new Refused("NON_EMPTY_GROUP", hasMembers(id));
+  if (group === null && body.topics === undefined) {
+    throw new Refused("GROUP_ID_NOT_FOUND", `There is no group "${id}": set "topics" to create offsets for it`);
+  }
+  const steps = await planReset(services, id, { to: body.to, topics: body.topics ?? null }, { caller, deadline });
+  // The access rule has checked only the topics that the request names.
+  const others = new Set(body.topics === undefined ? steps.map(({ topic }) => topic) : []);
+  for (const topic of others) checkPermission(services.authorizer, caller, "read", "topic", topic);
+  return steps;
 }

@@ -69,17 +69,17 @@ export function hangingTransactionRoutes(api: Api, node: History): void {
     body: Abort,
     access: [onCluster("alter")],
     audited: ({ body }) => body,
+    loses: async ({ body, ...call }) => {
+      if (await hangingOne(node, body, call) === null) return null;
+      return `Discards the records that producer ${body.producerId} has written to "${body.topic}-${body.partition}" from offset ` +
+        `${body.startOffset} on. If its transaction was committed in other partitions, it stays incomplete.`;
+    },
     answer: Aborted,
     answers: { 200: "The transaction is aborted, or there was none" },
     problems: [507],
   }, async ({ body, ...call }) => {
-    const { transactions, missingNodes } = await findHanging(node, 0, call);
-    const found = transactions.find((one) => keyOf(one) === keyOf(body) && one.startOffset === body.startOffset);
-    if (found === undefined) {
-      const leader = node.services.controller.image.topics.get(body.topic)?.partitions[body.partition]?.leader;
-      if (leader === -1 || missingNodes.some((id) => id === leader)) throw new Refused("LEADER_NOT_AVAILABLE");
-      return { status: 200, body: { result: "no hanging transaction" } };
-    }
+    const found = await hangingOne(node, body, call);
+    if (found === null) return { status: 200, body: { result: "no hanging transaction" } };
     const { topic: name, partition, producerId, producerEpoch, coordinatorEpoch } = found;
     const topics = [{ name, partitionIndexes: [partition] }];
     const markers = [{ producerId, producerEpoch, coordinatorEpoch, transactionResult: false, transactionVersion: 0, topics }];
@@ -91,6 +91,16 @@ export function hangingTransactionRoutes(api: Api, node: History): void {
 
 const keyOf = (one: { readonly topic: string; readonly partition: number; readonly producerId: number }): string =>
   `${one.producerId}/${one.topic}/${one.partition}`;
+
+/** Returns the transaction if it hangs, or null. @throws {Refused} if the leader of its partition does not respond. */
+async function hangingOne(node: History, wanted: z.output<typeof Abort>, call: Call) {
+  const { transactions, missingNodes } = await findHanging(node, 0, call);
+  const found = transactions.find((one) => keyOf(one) === keyOf(wanted) && one.startOffset === wanted.startOffset);
+  if (found !== undefined) return found;
+  const leader = node.services.controller.image.topics.get(wanted.topic)?.partitions[wanted.partition]?.leader;
+  if (leader === -1 || missingNodes.some((id) => id === leader)) throw new Refused("LEADER_NOT_AVAILABLE");
+  return null;
+}
 
 async function findHanging(node: History, idleMs: number, call: Call) {
   const { answers, missingNodes } = await openTransactions.ask(node, idleMs, call);

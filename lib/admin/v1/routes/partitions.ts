@@ -1,13 +1,16 @@
 /** Operations on a partition: list its producers, and delete old records. */
 import { int64ToJson } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
-import { deleteRecordsBefore, LATEST, type Services } from "../../../broker/mod.ts";
+import { deleteRecordsBefore, LATEST, type PartitionName, type Services } from "../../../broker/mod.ts";
 import { checkEndIsKnown, led } from "../responsible_node.ts";
+import type { Deadline } from "../../../io/mod.ts";
 import { onTopic } from "../access.ts";
+import { lossOfRecords } from "../losses/records.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageQuery } from "../paging.ts";
 import { count, field, int64, offset, OFFSET_MAX, partitionIndex, partitionParam, topicName } from "../params.ts";
 import { Refused } from "../status.ts";
+import { topicNamed } from "../topic_schemas.ts";
 
 const params = { topic: topicName, partition: partitionParam };
 
@@ -76,12 +79,15 @@ export function partitionRoutes(api: Api, services: Services): void {
       }),
     },
     access: [onTopic("delete")],
+    loses: async ({ params, query: { before }, deadline }) => {
+      const local = await ledUpTo(services, params, before, deadline);
+      return lossOfRecords(services, topicNamed(params.topic, services), local, before);
+    },
     answer: DeletedRecords,
     answers: { 200: "The new first offset" },
     problems: [404, 507],
   }, async ({ params: { topic, partition }, query, caller, deadline }) => {
-    const local = await led(services, { topic, partition }, deadline);
-    if (query.before === "latest" || query.before > local.highWatermark) checkEndIsKnown(local);
+    await ledUpTo(services, { topic, partition }, query.before, deadline);
     const row = await deleteRecordsBefore(services, topic, partition, query.before === "latest" ? LATEST : query.before, {
       caller,
       deadline,
@@ -89,4 +95,11 @@ export function partitionRoutes(api: Api, services: Services): void {
     if (!row.ok) throw new Refused(row.error, row.message);
     return { status: 200, body: { topic, partition, startOffset: row.value } };
   });
+}
+
+/** Returns the partition if this node leads it, and can tell whether it has the records before an offset. @throws {Refused} */
+async function ledUpTo(services: Services, name: PartitionName, before: number | "latest", deadline: Deadline) {
+  const local = await led(services, name, deadline);
+  if (before === "latest" || before > local.highWatermark) checkEndIsKnown(local);
+  return local;
 }

@@ -6,6 +6,7 @@ import { type Call, type Services, topicChanges } from "../../../broker/mod.ts";
 import { checkPermission } from "../../denial.ts";
 import { onTopic } from "../access.ts";
 import { type LogStates, logStates } from "../log_states.ts";
+import { lossOfTopic } from "../losses/records.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageByText, pageQuery, type PageRequest } from "../paging.ts";
 import { booleanParam, field, orNull, topicName, validateOnly } from "../params.ts";
@@ -232,6 +233,11 @@ function setPartitionCountRoute(api: Api, services: Services): void {
 }
 
 function deleteTopicRoute(api: Api, services: Services): void {
+  const deletable = (name: string): TopicImage => {
+    const topic = topicNamed(name, services);
+    if (services.settings.deleteTopicEnable) return topic;
+    throw new Refused("TOPIC_DELETION_DISABLED", 'Cannot delete topics: "delete.topic.enable" is false');
+  };
   api.add({
     method: "delete",
     path: "/v1/topics/{topic}",
@@ -241,14 +247,12 @@ function deleteTopicRoute(api: Api, services: Services): void {
     description: "Deletes a topic with its records and committed offsets. Its files are removed in the background.",
     params: { topic: topicName },
     access: [{ ...onTopic("delete"), orOnCluster: true }],
+    loses: ({ params, deadline }) => lossOfTopic(services, deletable(params.topic), deadline),
     answer: DeletedTopic,
     answers: { 200: "The deleted topic" },
     problems: [404, 429, 507],
   }, async ({ params, caller, deadline }) => {
-    const { name } = topicNamed(params.topic, services);
-    if (!services.settings.deleteTopicEnable) {
-      throw new Refused("TOPIC_DELETION_DISABLED", 'Cannot delete topics: "delete.topic.enable" is false');
-    }
+    const { name } = deletable(params.topic);
     const row = first(await topicChanges(services, caller).deleteTopics([{ name }], deadline));
     if (!row.ok) throw new Refused(row.error, row.message);
     return { status: 200, body: { name, topicId: row.value.topicId } };

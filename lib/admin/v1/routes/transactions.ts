@@ -6,6 +6,7 @@ import { DescribeTransactions, errorName, ListTransactions, TRANSACTION_STATES, 
 import type { StoredTransaction } from "../../../state/transactions/mod.ts";
 import { confirmCoordinator, notCoordinator } from "../responsible_node.ts";
 import { onTransaction, visibleTopic } from "../access.ts";
+import { topicsText } from "../losses/words.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { field, idPrefix, partitionIndex, text, topicName, transactionalId } from "../params.ts";
@@ -36,7 +37,7 @@ export const TransactionDetail = Transaction.extend({
 export const TransactionPage = z.object({ transactions: field(z.array(Transaction), "Ordered by id", []), nextCursor }).openapi(
   "TransactionPage",
 );
-const Aborted = z.object({ transactionalId, result: text("What was done", "aborted") }).openapi("AbortedTransaction");
+export const Aborted = z.object({ transactionalId, result: text("What was done", "aborted") }).openapi("AbortedTransaction");
 
 export function transactionRoutes(api: Api, services: Services): void {
   listTransactionsRoute(api, services);
@@ -111,6 +112,13 @@ function abortTransactionRoute(api: Api, services: Services): void {
     description: "Aborts the open transaction of a producer. The producer is fenced: it gets an error, and must be started again.",
     params: { transactionalId },
     access: [onTransaction("write")],
+    loses: async ({ params: { transactionalId }, caller, deadline }) => {
+      const { state, partitions } = await stored(services, transactionalId, deadline);
+      if (state !== "Ongoing") return null;
+      const topics = topicsText(services, caller, [...partitions.keys()]);
+      return `Discards the records and offsets that the open transaction of "${transactionalId}" has written to ${topics}. ` +
+        "Its producer gets an error, and must be started again.";
+    },
     answer: Aborted,
     answers: { 200: "The transaction is aborted, or there was none" },
     problems: [404, 507],

@@ -2,6 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import { PASSWORD_LENGTH_MAX, passwordChanges, type Services, USER_NAME_LENGTH_MAX } from "../../../broker/mod.ts";
 import { SCRAM_MECHANISMS } from "../../../protocol/mod.ts";
+import type { Deadline } from "../../../io/mod.ts";
 import { onCluster } from "../access.ts";
 import { changeAccess, requireCurrentMetadata } from "../change_access.ts";
 import type { Api } from "../operation.ts";
@@ -73,17 +74,27 @@ function changingRoutes(api: Api, services: Services): void {
     description: "Deletes the credentials of a user and closes its connections. Its ACLs and quotas stay.",
     params: { user },
     access: [onCluster("alter")],
+    loses: async ({ params: { user }, deadline }) => {
+      await existingUser(services, user, deadline);
+      return `Deletes the password of user "${user}", and closes its connections. The password cannot be restored.`;
+    },
     answer: User,
     answers: { 200: "The deleted user" },
     problems: [404, 507],
   }, async ({ params: { user }, deadline }) => {
-    await requireCurrentMetadata(services, deadline);
-    const body = viewOf(services, user);
-    if (body.mechanisms.length === 0) throw new Refused("RESOURCE_NOT_FOUND", `There is no user "${user}": list them at /v1/users`);
+    const body = await existingUser(services, user, deadline);
     const removals = SCRAM_MECHANISMS.map((mechanism) => ({ type: "credentialChanged", user, mechanism, credential: null } as const));
     await changeAccess(services, removals, deadline);
     return { status: 200, body };
   });
+}
+
+/** @throws {Refused} if the user does not exist. */
+async function existingUser(services: Services, name: string, deadline: Deadline): Promise<z.output<typeof User>> {
+  await requireCurrentMetadata(services, deadline);
+  const view = viewOf(services, name);
+  if (view.mechanisms.length === 0) throw new Refused("RESOURCE_NOT_FOUND", `There is no user "${name}": list them at /v1/users`);
+  return view;
 }
 
 function viewOf({ controller }: Services, name: string): z.output<typeof User> {

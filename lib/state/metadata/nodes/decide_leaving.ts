@@ -3,6 +3,7 @@ import type { NodeId } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
 import { done, type Refusal, refused, type Row } from "../commands.ts";
 import { changePartitions, withReplica } from "./decide_brokers.ts";
+import type { MetadataImage } from "../image.ts";
 import { originalReplicas, targetReplicas, withTarget } from "../partitions/moves.ts";
 import type { MetadataRecord } from "../records.ts";
 import type { MetadataRules } from "../rules.ts";
@@ -16,18 +17,24 @@ const NAMES_MAX = 10;
 
 /** Marks all of the nodes as leaving, or none. With `isRetry`, a missing node counts as removed. */
 export function startRemoval(state: MetadataState, ids: readonly NodeId[], isRetry = false): Decided {
-  const action = `remove node ${ids.join(" and node ")}`;
-  const known = [...new Set(ids)].filter((id) => state.nodes.has(id) || state.brokers.has(id));
-  const unknown = isRetry ? undefined : ids.find((id) => !known.includes(id));
-  const added = known.filter((id) => !state.leaving.has(id));
-  const refusal = unknown !== undefined
-    ? refused("BROKER_ID_NOT_REGISTERED", `Cannot ${action}: the cluster has no node ${unknown}`)
-    : added.length === 0
-    ? null
-    : tooFewNodes(state, added, action) ?? refusalBelowLevel(state, VERSION_LEVELS.elastic, action);
+  const refusal = refusalOfRemoval(state, ids, isRetry);
   if (refusal !== null) return { records: [], reply: [refusal] };
-  return { records: added.map((id) => ({ type: "nodeLeaving", id, isLeaving: true })), reply: [done(null)] };
+  return { records: notLeaving(state, ids).map((id) => ({ type: "nodeLeaving", id, isLeaving: true })), reply: [done(null)] };
 }
+
+/** Returns why the nodes cannot be removed, or null. */
+export function refusalOfRemoval(image: MetadataImage, ids: readonly NodeId[], isRetry = false): Refusal | null {
+  const action = `remove node ${ids.join(" and node ")}`;
+  const unknown = isRetry ? undefined : ids.find((id) => !isKnown(image, id));
+  if (unknown !== undefined) return refused("BROKER_ID_NOT_REGISTERED", `Cannot ${action}: the cluster has no node ${unknown}`);
+  const added = notLeaving(image, ids);
+  return added.length === 0 ? null : tooFewNodes(image, added, action) ?? refusalBelowLevel(image, VERSION_LEVELS.elastic, action);
+}
+
+const isKnown = ({ nodes, brokers }: MetadataImage, id: NodeId): boolean => nodes.has(id) || brokers.has(id);
+
+const notLeaving = (image: MetadataImage, ids: readonly NodeId[]): readonly NodeId[] =>
+  [...new Set(ids)].filter((id) => isKnown(image, id) && !image.leaving.has(id));
 
 /** Keeps the nodes in the cluster, and cancels the moves that take replicas from them. Internal topics that have shrunk grow again. */
 export function cancelRemoval(state: MetadataState, ids: readonly NodeId[], rules: MetadataRules, isRetry = false): Decided {
@@ -53,7 +60,7 @@ export function cancelRemoval(state: MetadataState, ids: readonly NodeId[], rule
   return { records: [...records, ...changed], reply: [done(null)] };
 }
 
-function tooFewNodes(state: MetadataState, ids: readonly NodeId[], action: string): Refusal | null {
+function tooFewNodes(state: MetadataImage, ids: readonly NodeId[], action: string): Refusal | null {
   const stays = (id: NodeId) => !ids.includes(id) && !state.leaving.has(id);
   const cannot = (why: string) => refused("INVALID_REQUEST", `Cannot ${action}: ${why}`);
   const brokerCount = [...state.brokers.keys()].filter(stays).length;

@@ -1,0 +1,129 @@
+/** Describes the records that the deletion of a topic, the deletion of records, or a change of settings loses. */
+import type { Call, Services } from "../../../broker/mod.ts";
+import { describeConfigs, type EffectiveSettings, lossOfSettings, type NodeSettings, resolveTopicConfig } from "../../../config/mod.ts";
+import type { Deadline } from "../../../io/mod.ts";
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
+import type { TopicImage } from "../../../state/mod.ts";
+import { type LogStates, logStates } from "../log_states.ts";
+import { counted, someOf, topicsText } from "./words.ts";
+
+type Overrides = ReadonlyMap<string, string>;
+
+export interface SettingsChange {
+  readonly type: "topic" | "broker";
+  /** Name of the topic, or id of the broker. Empty for all brokers. */
+  readonly name: string;
+  /** Null removes a setting. */
+  readonly operations: readonly { readonly name: string; readonly value: string | null }[];
+}
+
+const INTERNAL_CONTENT = new Map([
+  [OFFSETS_TOPIC, "the committed offsets of all groups"],
+  [TRANSACTIONS_TOPIC, "the state of all transactions"],
+]);
+
+/** Returns the number of records in a topic, including uncommitted ones. Null if a leader has not reported its log. */
+function recordCount({ topicId, partitions }: TopicImage, logs: LogStates): number | null {
+  let count = 0;
+  for (const { partition, leader } of partitions) {
+    const log = logs(topicId, partition, leader);
+    if (log === null) return null;
+    count += log.endOffset - log.startOffset;
+  }
+  return count;
+}
+
+export async function lossOfTopic(services: Services, topic: TopicImage, deadline: Deadline): Promise<string | null> {
+  const count = recordCount(topic, await logStates(services, [topic], deadline));
+  if (count === 0) return null;
+  const content = INTERNAL_CONTENT.get(topic.name);
+  if (content !== undefined) return `Deletes topic "${topic.name}", which stores ${content}.`;
+  const records = count === null ? "all its records (some partitions do not report how many)" : counted(count, "record");
+  return `Deletes topic "${topic.name}" with ${records}, its settings, and the offsets that groups have committed for it.`;
+}
+
+interface Log {
+  readonly partition: number;
+  readonly logStartOffset: number;
+  readonly highWatermark: number;
+}
+
+/** Returns null if there are no records before the offset, or if the deletion will be refused. */
+export function lossOfRecords({ settings }: Services, topic: TopicImage, log: Log, before: number | "latest"): string | null {
+  const { partition, logStartOffset: start, highWatermark } = log;
+  const end = before === "latest" ? highWatermark : before;
+  const isRefused = end > highWatermark || !resolveTopicConfig(topic.configs, settings).log.cleanupPolicy.delete;
+  if (isRefused || end <= start) return null;
+  return `Deletes ${counted(end - start, "record")} of "${topic.name}-${partition}" (offsets ${start} to ${end - 1}), ` +
+    "even if a group has not read them.";
+}
+
+/** Returns null unless the change lets the cleanup delete more records of a topic that has some. The change must be valid. */
+export async function lossOfSettingsChange(services: Services, change: SettingsChange, { caller, deadline }: Call): Promise<string | null> {
+  const losses = change.type === "topic" ? lossesInTopic(services, change) : lossesOfDefaults(services, change);
+  const logs = await logStates(services, [...losses.keys()], deadline);
+  const affected = [...losses.keys()].filter((topic) => recordCount(topic, logs) !== 0);
+  if (affected.length === 0) return null;
+  const sentences = Array.from(Map.groupBy(affected, (topic) => losses.get(topic)!), ([loss, topics]) => {
+    return `In ${topicsText(services, caller, topics.map(({ name }) => name))}, this deletes from now on: ${loss}.`;
+  });
+  return someOf(sentences, " ");
+}
+
+function lossesInTopic({ controller, nodeSettings }: Services, { name, operations }: SettingsChange): Map<TopicImage, string> {
+  const { image } = controller;
+  const topic = image.topics.get(name);
+  const losses = new Map<TopicImage, string>();
+  if (topic === undefined) return losses;
+  for (const own of distinctOverrides(controller)) {
+    const defaults = topicDefaults(nodeSettings.withOverrides(own, image.configs("broker", "")));
+    const loss = lossOfSettings(effective(defaults, topic.configs), effective(defaults, changed(topic.configs, operations)));
+    if (loss !== null) losses.set(topic, loss);
+  }
+  return losses;
+}
+
+/** Assumes that all brokers were started with the settings of this node, because the metadata has only the changes since. */
+function lossesOfDefaults({ controller, nodeSettings }: Services, { name, operations }: SettingsChange): Map<TopicImage, string> {
+  const { image } = controller;
+  const ofAll = image.configs("broker", "");
+  const isOfAll = name === "";
+  const losses = new Map<TopicImage, string>();
+  for (const own of isOfAll ? distinctOverrides(controller) : [image.configs("broker", name)]) {
+    const before = topicDefaults(nodeSettings.withOverrides(own, ofAll));
+    const after = topicDefaults(
+      isOfAll ? nodeSettings.withOverrides(own, changed(ofAll, operations)) : nodeSettings.withOverrides(changed(own, operations), ofAll),
+    );
+    if (before.entries().every(([setting, value]) => after.get(setting) === value)) continue;
+    for (const topic of image.topics.values()) {
+      const loss = lossOfSettings(effective(before, topic.configs), effective(after, topic.configs));
+      if (loss !== null) losses.set(topic, loss);
+    }
+  }
+  return losses;
+}
+
+/** Returns the settings that were changed for single brokers, once for all brokers that have the same ones. */
+function distinctOverrides({ image }: Services["controller"]): readonly Overrides[] {
+  const all = Array.from(image.brokers.keys(), (id) => image.configs("broker", String(id)));
+  return [...new Map(all.map((own) => [JSON.stringify([...own]), own])).values()];
+}
+
+/** Returns the defaults of the topic settings. Leaves out those without an effect in Barnabas, because they delete nothing. */
+function topicDefaults(settings: NodeSettings): EffectiveSettings {
+  const rows = describeConfigs("topic", new Map(), settings).filter(({ noEffect }) => noEffect === null);
+  return new Map(rows.map(({ name, value }) => [name, value]));
+}
+
+function effective(defaults: EffectiveSettings, overrides: Overrides): EffectiveSettings {
+  return overrides.size === 0 ? defaults : new Map(defaults.entries().map(([name, value]) => [name, overrides.get(name) ?? value]));
+}
+
+function changed(overrides: Overrides, operations: SettingsChange["operations"]): Overrides {
+  const next = new Map(overrides);
+  for (const { name, value } of operations) {
+    if (value === null) next.delete(name);
+    else next.set(name, value);
+  }
+  return next;
+}

@@ -71,7 +71,11 @@ test("cluster remove names the cluster at the address, and follows the removal o
   const { clusterId } = cluster.node(1).controller.image;
   const env = { BARNABAS_BOOTSTRAP: address };
   const refused = await run("cluster remove 3", { env, answer: "n" });
-  expect(refused).toMatchObject({ code: 1, error: expect.stringContaining(`Cluster ${clusterId} at ${address}: Remove 1 node: 3, move`) });
+  expect(refused).toMatchObject({ code: 1, error: expect.stringContaining(`Cluster ${clusterId} at ${address}: Removes node 3 for good`) });
+  const url = adminOf(cluster.node(1));
+  expect((await runWith({ isReal: true }, "cluster", "remove", "3", "--url", url)).error).toStartWith(
+    `Cluster ${clusterId} at http://${url}: `,
+  );
   expect(await run("cluster remove 3", { env, answer: "y" })).toMatchObject({ code: 0, out: "Removed node 3\n" });
 });
 
@@ -127,9 +131,6 @@ test("--url must belong to the cluster at the bootstrap address, and --local ign
   expect(await withEnv(`topic moves --url ${adminOf(b)}`, env)).toMatchObject({ code: 0, error: "" });
   expect(await withEnv(`topic moves --url ${adminOf(a)} -b ${DOWN}`, {}))
     .toMatchObject({ code: 0, error: expect.stringContaining("Cannot check that it belongs") });
-  expect((await withEnv(`cluster remove 1 --url ${adminOf(a)}`, {})).error).toStartWith(
-    `Cluster ${await clusterIdAt(a)} at http://${adminOf(a)}: `,
-  );
   expect(await withEnv("health --local", { BARNABAS_BOOTSTRAP: DOWN, BARNABAS_ADMIN_LISTENER: adminOf(a) })).toMatchObject({ code: 0 });
   expect(await withEnv(`health --local -b ${DOWN}`, {})).toMatchObject({ code: 64 });
 });

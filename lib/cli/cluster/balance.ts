@@ -135,9 +135,7 @@ A removed node can only join again with an empty data directory.`,
     const invalid = args.nodes.find((text) => !/^\d{1,10}$/.test(text));
     if (invalid !== undefined) throw new UsageError(`Invalid NODE "${invalid}": write its id, as "barnabas cluster brokers" shows it`);
     const nodes = [...new Set(args.nodes.map(Number))];
-    const http = await openApi(context, flags);
-    const api = new BalanceApi(context, http);
-    if (!flags.cancel) await http.confirm(async () => removalQuestion(await api.balance("GET"), nodes));
+    const api = new BalanceApi(context, await openApi(context, flags));
     await api.setLeaving(nodes, !flags.cancel);
     if (!flags.cancel && !flags["no-wait"]) {
       await api.follow(
@@ -155,12 +153,6 @@ A removed node can only join again with an empty data directory.`,
     await context.out.result({ nodes, state }, () => `${done} node ${nodes.join(" and node ")}\n`);
   },
 });
-
-function removalQuestion({ nodes }: Responses.Balance, ids: readonly number[]): string {
-  const replicaCount = nodes.filter(({ id }) => ids.includes(id)).reduce((sum, node) => sum + node.replicaCount, 0);
-  const moved = `${counted(replicaCount, "replica")} to the other nodes`;
-  return `Remove ${listed("node", ids.map(String))}, move ${moved}, and give up the data directory of each removed node`;
-}
 
 /** Returns what the nodes still have, or null if they are removed. @throws {CommandFailed} */
 function removalText({ nodes, obstacles }: Responses.Balance, ids: readonly number[]): string | null {

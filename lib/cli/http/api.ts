@@ -128,7 +128,7 @@ export class HttpApi {
   }
 
   /** Asks for a confirmation that names the cluster of this API. */
-  confirm(what: Parameters<typeof confirm>[1]): Promise<void> {
+  confirm(what: string): Promise<void> {
     const { url } = this;
     if (url === null) return confirm(this.#context, what);
     return confirm(this.#context, what, async () => clusterName((await clusterIdAt(this.#context, url)).id, url));

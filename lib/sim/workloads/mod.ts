@@ -2,7 +2,7 @@
 import { transfer } from "../transfer/workload.ts";
 import { access } from "./access.ts";
 import { apiParity } from "./api_parity.ts";
-import { elections } from "./elections.ts";
+import { elections, electionsWithAcksOne } from "./elections.ts";
 import { firstBatches } from "./first_batches.ts";
 import { consumerGroups, groups } from "./groups.ts";
 import { httpCluster } from "./http_cluster.ts";
@@ -29,6 +29,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map(
 /** Workloads that are never picked at random, unlike `WORKLOADS`. A plan must add them explicitly by name. */
 const OTHERS: readonly Workload[] = [
   elections,
+  electionsWithAcksOne,
   transactions,
   consumerGroups,
   steady,

@@ -239,10 +239,12 @@ test("mirror --once brings the schema registry along, and refuses wrong input", 
   await using moved = await startRegistry();
   await old.rest("POST /subjects/orders-value/versions", numbered(1));
   expect(await moved.rest("GET /subjects")).toEqual([]);
+  await cli(old.broker, "config", "set", "topic/_schemas", "allow.loss.of=schemas");
   const { code, out } = await once(old.broker, moved.broker, "--exclude", "noi*", "--json");
   expect([code, JSON.parse(out.trim().split("\n").at(-1)!)]).toMatchObject([0, { topicCount: 1, lag: 0 }]);
   expect(await moved.rest("GET /schemas")).toMatchObject([{ id: 1, ...numbered(1) }]);
   expect(await moved.rest("POST /subjects/other/versions", numbered(2))).toMatchObject({ id: 2 });
+  expect((await cli(moved.broker, "topic", "delete", "_schemas", "--yes")).code).toBe(1);
   expect((await once(old.broker, old.broker)).error).toContain("the same cluster");
   expect((await once(old.broker, moved.broker, "--topic", "typo")).error).toContain("this user: typo");
   expect((await cli(moved.broker, "mirror")).error).toContain("Name the source");

@@ -56,7 +56,8 @@ export async function deleteBackup(context: Context, path: string, number: numbe
     const manifest = await directory.manifest(number);
     const lost = lastCopiesOf(manifest, (await directory.manifests()).filter((other) => other.number !== number));
     const loss = lost.length > 0 ? `the only copy of ${lost.join(", ")}` : "the records that only this backup has";
-    await confirm(context, visible(`Delete backup ${number} of ${timeText(manifest.createdAtMs)} in "${path}", and with it ${loss}`));
+    const question = `Delete backup ${number} of ${timeText(manifest.createdAtMs)}, and with it ${loss}`;
+    await confirm(context, question, () => `Backups of cluster ${manifest.clusterId} in "${path}"`);
     await directory.remove([number]);
     await context.out.result(summaryOf(manifest), () => `Deleted backup ${number}\n`);
   } finally {

@@ -115,7 +115,7 @@ again. See docs/backup.md.`,
         if (flags["keep-expired"]) return "keep";
         // Ends the progress line.
         task.onProgress({ phase: "preparing", done: 0, total: 0, recordCount: 0, bytes: 0 });
-        await confirm(context, `${visible(loss)}. "--keep-expired" keeps them. Restore without it`);
+        await confirm(context, `${loss}. "--keep-expired" keeps them. Restore without it`);
         return "delete";
       };
       return await restoreBackup(task, await context.clients.cluster(), { ...options, onExpired });

@@ -6,6 +6,7 @@ import {
   decodeBatch,
   type DecodedRecord,
   forEachBatch,
+  isControl,
   isTransactional,
   lastOffsetOf,
   readBatchHeader,
@@ -60,7 +61,7 @@ export async function differenceInRecords(
   // The latest record of a key may be aborted, and only some of the replicas may have removed it.
   if (isCompacted && !isCommitted && logs.flat().some((batch) => isTransactional(readBatchHeader(batch, 0)))) return null;
   // A read may have seen a value before compaction removed it, and then have missed its tombstone.
-  if (produced.some(({ isTombstone }) => isTombstone) && sizes() !== sizesBefore) {
+  if (isCompacted && sizes() !== sizesBefore) {
     return await differenceInRecords(replicas, produced, isolation);
   }
   const values = isCompacted ? logs.map((batches) => latestValues(batches, from)) : null;
@@ -77,7 +78,9 @@ export async function differenceInRecords(
 
 /** Returns the latest record of each key, unless it is a tombstone: some replicas may have removed that already. */
 function latestValues(batches: readonly Uint8Array[], from: number): ReadonlyMap<string, DecodedRecord> {
-  const records = batches.flatMap((batch) => decodeBatch(batch, 0, READ_BYTES)).filter(({ offset }) => offset >= from);
+  // The control batches of a restored log have a key too.
+  const records = batches.filter((batch) => !isControl(readBatchHeader(batch, 0))).flatMap((batch) => decodeBatch(batch, 0, READ_BYTES))
+    .filter(({ offset }) => offset >= from);
   const latest = new Map(records.map((record) => [Buffer.from(record.key ?? []).toString("latin1"), record]));
   return new Map([...latest].filter(([, { value }]) => value !== null));
 }

@@ -116,7 +116,7 @@ function chosenTopics(all: readonly TopicView[], names: readonly string[]): read
 function prepare(run: Run, plan: Plan): Promise<void> {
   const { name: topic, topicId, partitions } = plan.view;
   return unlessDeleted(run, plan, async () => {
-    plan.settings = topicSettingsOf(valueOf((await run.admin.describeConfigs([{ type: "topic", name: topic }]))[0]!));
+    plan.settings = topicSettingsOf(topic, valueOf((await run.admin.describeConfigs([{ type: "topic", name: topic }]))[0]!));
     plan.ranges = await rangesOf(run, partitions.map(({ partition }) => ({ topic, topicId, partition })));
   });
 }

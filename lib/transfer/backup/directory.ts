@@ -16,6 +16,7 @@ const FILE_BYTES = 64 * 1024 * 1024;
 const READ_BYTES = 2 * 1024 * 1024;
 const MANIFEST = /^backup-([1-9]\d{0,8})\.json$/;
 const RECORD_FILE = /^\d+-\d+\.log$/;
+const UNWRITABLE = ["EACCES", "EPERM", "EROFS", "EINVAL"];
 const TEMPORARY = "manifest.tmp";
 const OTHER_ENTRIES = ["lock", "records", TEMPORARY, "lost+found"];
 /** A scheme or a host before the path, as in `s3://bucket` or `me@host:/path`. One letter is a drive of Windows. */
@@ -53,6 +54,7 @@ export class BackupDirectory {
     const foreign = (await this.#list("")).find((name) => !MANIFEST.test(name) && !OTHER_ENTRIES.includes(name));
     if (foreign !== undefined) throw new TransferFailed(`Cannot back up to "${this.path}": it contains "${foreign}". Use a new directory`);
     await disk.makeDirectory(`${this.path}/records`, this.#deadline);
+    await this.#syncParents();
     return await disk.lock(`${this.path}/lock`, this.#deadline).catch((error: unknown) => {
       if (!(error instanceof IoFailed) || error.code !== "EWOULDBLOCK") throw error;
       throw new TransferFailed(`Cannot back up to "${this.path}": another backup is writing to it. Wait until it has ended`);
@@ -194,6 +196,17 @@ export class BackupDirectory {
   /** Returns whether the file exists with the right size. Does not read it. */
   #has({ name, bytes }: RecordFile): Promise<boolean> {
     return orIfMissing(this.#withFile(this.#pathOf(name), "read", async (file) => await file.size(this.#deadline) === bytes), false);
+  }
+
+  /** Makes the name of the directory durable, and those of the parents that were created with it. */
+  async #syncParents(): Promise<void> {
+    const depth = this.path.split(/[\\/]/).filter((name) => !["", ".", ".."].includes(name)).length;
+    for (let level = 1; level <= depth; level++) {
+      await this.#io.disk.syncDirectory(this.path + "/..".repeat(level), this.#deadline).catch((error: unknown) => {
+        // This process has created nothing in such a directory.
+        if (!(error instanceof IoFailed && UNWRITABLE.includes(error.code))) throw error;
+      });
+    }
   }
 
   #pathOf(name: string): string {

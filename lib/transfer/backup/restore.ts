@@ -156,7 +156,7 @@ async function planAll(
 }
 
 async function describeTopic({ admin }: Session, name: string): Promise<TopicSettings> {
-  return topicSettingsOf(valueOf((await admin.describeConfigs([{ type: "topic", name }]))[0]!));
+  return topicSettingsOf(name, valueOf((await admin.describeConfigs([{ type: "topic", name }]))[0]!));
 }
 
 /** Returns the settings of an existing topic after the restore. @throws {TransferFailed} if they delete more than those of the source. */

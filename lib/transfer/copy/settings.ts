@@ -4,17 +4,20 @@ import { MIN_IN_SYNC_CONFIG } from "../../protocol/mod.ts";
 import type { Session } from "./session.ts";
 import { type Settings, valueOf } from "./types.ts";
 
-/** Settings that fit only the nodes of one cluster. With `controller.quorum.size=manual`, a restored cluster would never get more voters. */
-const OF_NODES = /\.throttled\.(replicas|rate)$|^controller\.quorum\.size$/;
+/**
+ * Settings that fit only one cluster. With `controller.quorum.size=manual`, a restored cluster would never get more voters. With
+ * `allow.loss.of`, a copy of the schemas would have no protection.
+ */
+const NOT_COPIED = /\.throttled\.(replicas|rate)$|^controller\.quorum\.size$|^allow\.loss\.of$/;
 const OWN_SOURCES: readonly ConfigEntry["source"][] = ["topic", "group", "dynamic-default-broker"];
 const OWN_SOURCE = { topic: "topic", group: "group", broker: "dynamic-default-broker" } as const;
 
 export const settingsIn = (entries: readonly ConfigEntry[]): Settings =>
   Object.fromEntries(entries.flatMap(({ name, value }) => value === null ? [] : [[name, value]]));
 
-/** Returns the settings that were set on a resource itself. Leaves out secrets, which brokers do not return, and `OF_NODES`. */
+/** Returns the settings that were set on a resource itself. Leaves out secrets, which brokers do not return, and `NOT_COPIED`. */
 export const ownSettings = (entries: readonly ConfigEntry[], type: ConfigResource["type"]): Settings =>
-  settingsIn(entries.filter(({ name, source }) => source === OWN_SOURCE[type] && !OF_NODES.test(name)));
+  settingsIn(entries.filter(({ name, source }) => source === OWN_SOURCE[type] && !NOT_COPIED.test(name)));
 
 export const settingChanges = (settings: Settings): readonly ConfigChange[] =>
   Object.entries(settings).map(([name, value]) => ({ name, value, operation: "set" }));

@@ -1,6 +1,6 @@
 /** Answers "which settings does a copy need?", and plans the topics of a restore or a mirror (decision 72). */
 import type { ConfigChange, ConfigEntry, NewTopic, TopicView } from "../../client/mod.ts";
-import { MIN_IN_SYNC_CONFIG } from "../../protocol/mod.ts";
+import { MIN_IN_SYNC_CONFIG, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { Session } from "./session.ts";
 import { changeSettings, ownSettings, settingsIn, textOf } from "./settings.ts";
 import { type Settings, TransferFailed } from "./types.ts";
@@ -23,11 +23,13 @@ export interface TopicSettings {
   readonly inherited: Settings;
 }
 
-export function topicSettingsOf(entries: readonly ConfigEntry[]): TopicSettings {
+export function topicSettingsOf(topic: string, entries: readonly ConfigEntry[]): TopicSettings {
   const inheritedValue = ({ source, value, synonyms }: ConfigEntry) =>
     source === "topic" ? synonyms.find((synonym) => synonym.source !== "topic")?.value ?? null : value;
   const essential = entries.filter(({ name }) => ESSENTIAL.has(name)).map((entry) => ({ ...entry, value: inheritedValue(entry) }));
-  return { own: ownSettings(entries, "topic"), inherited: settingsIn(essential) };
+  // Barnabas accepts no other policy for the schemas.
+  const required = topic === SCHEMAS_TOPIC && { "cleanup.policy": "compact" };
+  return { own: { ...ownSettings(entries, "topic"), ...required }, inherited: settingsIn(essential) };
 }
 
 /** Returns the effective values of the `ESSENTIAL` settings. */

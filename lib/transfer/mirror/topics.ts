@@ -22,7 +22,7 @@ export async function readSettings(round: Round, side: Session, names: readonly 
   const settings = new Map<string, TopicSettings>();
   for (const part of slicesOf(names, REQUEST_ITEMS_MAX)) {
     for (const [at, row] of (await side.admin.describeConfigs(part.map((name) => ({ type: "topic", name })))).entries()) {
-      if (row.ok) settings.set(part[at]!, topicSettingsOf(row.value));
+      if (row.ok) settings.set(part[at]!, topicSettingsOf(part[at]!, row.value));
       else round.problems.add(row.error.message);
     }
   }

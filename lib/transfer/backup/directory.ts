@@ -200,9 +200,10 @@ export class BackupDirectory {
 
   /** Makes the name of the directory durable, and those of the parents that were created with it. */
   async #syncParents(): Promise<void> {
-    const depth = this.path.split(/[\\/]/).filter((name) => !["", ".", ".."].includes(name)).length;
-    for (let level = 1; level <= depth; level++) {
-      await this.#io.disk.syncDirectory(this.path + "/..".repeat(level), this.#deadline).catch((error: unknown) => {
+    const separators = [...this.path.matchAll(/[\\/]/g)].map(({ index }) => index);
+    const parents = separators.map((at) => this.path.slice(0, at + 1));
+    for (const parent of separators[0] === 0 ? parents : [".", ...parents]) {
+      await this.#io.disk.syncDirectory(parent, this.#deadline).catch((error: unknown) => {
         // This process has created nothing in such a directory.
         if (!(error instanceof IoFailed && UNWRITABLE.includes(error.code))) throw error;
       });

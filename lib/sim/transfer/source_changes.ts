@@ -56,18 +56,45 @@ export class SourceChanges {
     await this.createTopics();
     const downMs = draws.skewed(1, 1_000);
     if (draws.chance(0.05)) this.#side.crash(draws.pick(["kill", "powerLoss"] as const), downMs);
-    else if (this.#is("sideIsSource") && draws.chance(knob(context, "rewindShare"))) {
-      if (this.#side.saveOrRewind(downMs)) this.#disrupt("replaced", "rewinds");
-    } else if (draws.chance(knob(context, "recreateShare"))) {
-      this.#disrupt("replaced", "recreations");
-      valueOf((await this.#admin.deleteTopics([TOPIC])).get(TOPIC));
-    } else if (draws.chance(knob(context, "deleteShare"))) await this.#deleteRecords();
+    else if (this.#is("sideIsSource") && draws.chance(knob(context, "rewindShare"))) await this.#rewind(downMs);
+    else if (draws.chance(knob(context, "recreateShare"))) await this.#recreate();
+    else if (draws.chance(knob(context, "deleteShare"))) await this.#deleteRecords();
     else if (draws.chance(0.1)) await this.#commitOffsets();
     else if (draws.chance(0.3)) await this.#writeTransaction();
-    else {
-      await using producer = openProducer(this.#client.io, { ...this.#options, idempotent: draws.chance(0.5), deliveryTimeoutMs: 10_000 });
-      await producer.sendAll(this.#records());
-    }
+    else await this.#write(this.#records());
+  }
+
+  async #rewind(downMs: number): Promise<void> {
+    const ends = await this.#ends();
+    if (!this.#side.saveOrRewind(downMs)) return;
+    this.#disrupt("replaced", "rewinds");
+    await this.#refill(ends);
+  }
+
+  async #recreate(): Promise<void> {
+    const ends = await this.#ends();
+    this.#disrupt("replaced", "recreations");
+    valueOf((await this.#admin.deleteTopics([TOPIC])).get(TOPIC));
+    await this.#refill(ends);
+    if (this.#client.draws.chance(0.5)) await this.#deleteRecords();
+  }
+
+  /** Usually writes past the former log ends, so that the offsets alone do not show the loss. */
+  async #refill(formerEnds: readonly { readonly offset: number }[]): Promise<void> {
+    const { draws } = this.#client;
+    if (draws.chance(0.3)) return;
+    await this.createTopics();
+    const records = (await this.#ends()).flatMap(({ partition, offset }) => {
+      const length = Math.max(0, formerEnds[partition]!.offset - offset) + draws.below(6);
+      return Array.from({ length }, () => ({ ...this.#record(), partition }));
+    });
+    await this.#write(records);
+  }
+
+  async #write(records: readonly OutgoingRecord[]): Promise<void> {
+    const { io, draws } = this.#client;
+    await using producer = openProducer(io, { ...this.#options, idempotent: draws.chance(0.5), deliveryTimeoutMs: 10_000 });
+    await producer.sendAll(records);
   }
 
   #disrupt(disruption: Disruption, counter: string): void {
@@ -76,14 +103,16 @@ export class SourceChanges {
   }
 
   #records(): readonly OutgoingRecord[] {
-    const { draws, io } = this.#client;
+    return Array.from({ length: 1 + this.#client.draws.below(8) }, () => this.#record());
+  }
+
+  #record(): OutgoingRecord {
+    const { draws, io, context } = this.#client;
     if (this.#is("isCompacted")) this.disruptions.add("deleted");
-    return Array.from({ length: 1 + draws.below(8) }, () => {
-      const isTombstone = this.#is("isCompacted") && draws.chance(knob(this.#client.context, "tombstoneShare"));
-      if (isTombstone) this.#disrupt("replaced", "tombstones");
-      const value = isTombstone ? null : `${this.#topicId} ${++this.#recordCount}`;
-      return { ...draws.pick(PARTITIONS), key: `k${draws.below(KEYS)}`, value, timestamp: io.clock.wall() - AGE_MS };
-    });
+    const isTombstone = this.#is("isCompacted") && draws.chance(knob(context, "tombstoneShare"));
+    if (isTombstone) this.#disrupt("replaced", "tombstones");
+    const value = isTombstone ? null : `${this.#topicId} ${++this.#recordCount}`;
+    return { ...draws.pick(PARTITIONS), key: `k${draws.below(KEYS)}`, value, timestamp: io.clock.wall() - AGE_MS };
   }
 
   async #writeTransaction(): Promise<void> {

@@ -72,7 +72,7 @@ test("a user finds out why a group is behind, replays a day, and deletes the gro
   await page.getByLabel("New position").selectOption("day");
   await page.getByText("The group will read 1 record again").waitFor();
   expect((await call(cluster, "GET", `${path}/offsets`)).offsets).toMatchObject([{ committedOffset: 3 }]);
-  await submitLoss(page, "Reset offsets", /read [\d,]+ records again/);
+  await submitLoss(page, "Reset offsets", /read \d+ records? again/);
   expect((await call(cluster, "GET", `${path}/offsets`)).offsets).toMatchObject([{ committedOffset: 2 }]);
 
   await click(page, "Delete offsets");

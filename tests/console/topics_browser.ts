@@ -133,6 +133,6 @@ test("a user adds replicas, sees the progress, cancels, and moves a partition", 
   await open(page, "Replicas of partition 1");
   await click(page, "Move to other nodes");
   await page.getByRole("textbox", { name: "Nodes" }).fill("3");
-  await submit(page, "Move");
+  await submitLoss(page, "Move", "keeps 1 of 3 replicas");
   await cluster.until(({ topics }) => topics.get("growing")!.partitions.map(({ replicas }) => replicas.join()).join(" ") === "1 3");
 });

@@ -23,7 +23,7 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/replication/leader/in_sync_changes.ts",
     line: "if (partition.followersWithoutAcknowledged.length > 0) return null;",
     wrong: "",
-    seedsMax: 100,
+    seedsMax: 20,
   },
   {
     name: "the controller elects preferred leaders without asking the current ones",
@@ -31,7 +31,7 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/controller/node_controller.ts",
     line: "if (!asksLeaders) return",
     wrong: "if (true) return",
-    seedsMax: 100,
+    seedsMax: 20,
   },
   {
     name: "a node with a full disk hands over while followers lack acknowledged records",
@@ -47,6 +47,6 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/node/stop.ts",
     line: "const behind = await departure.drained(deadline);",
     wrong: "const behind: string[] = [];",
-    seedsMax: 400,
+    seedsMax: 200,
   },
 ];

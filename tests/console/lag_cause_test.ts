@@ -7,7 +7,7 @@ const READ = { lag: 0, lagMs: 0 };
 const offsets = (...rows: Partial<Offset>[]): Offset[] =>
   rows.map((row, partition) => ({
     ...{ topic: "tea", partition, committedOffset: 50, committedAtMs: 0, startOffset: 0, lastStableOffset: 100, endOffset: 100 },
-    ...{ ...LATE, ...row },
+    ...{ leaderEpoch: 0, metadata: "", ...LATE, ...row },
   }));
 const rates = (
   producedPerSecond: number,
@@ -32,6 +32,6 @@ test.each<[string, Partial<Group>]>([
   ["too-slow", {}],
   ["catching-up", { points: rates(5, 9) }],
 ])("lagCause() finds %s", (kind, changes) => {
-  const group = { state: "Stable", members: [member], offsets: offsets(LATE, LATE, LATE), points: rates(5, 2), ...changes };
+  const group = { state: "Stable" as const, members: [member], offsets: offsets(LATE, LATE, LATE), points: rates(5, 2), ...changes };
   expect<string>(lagCause(group).kind).toBe(kind);
 });

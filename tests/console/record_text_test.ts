@@ -5,7 +5,7 @@ import { csvLine, jsonLine } from "../../console/records/export.ts";
 
 const payload = (content: string | number[]) => {
   const bytes = Buffer.from(content);
-  return { data: bytes.toString("base64"), sizeBytes: bytes.length, truncated: false };
+  return { format: "base64" as const, data: bytes.toString("base64"), sizeBytes: bytes.length, truncated: false };
 };
 const record: ShownRecord = {
   partition: 1,

@@ -47,7 +47,8 @@ function cleanupOf(settings: EffectiveSettings): Cleanup {
   const deletes = policies.includes("delete");
   const amount = (name: string): number => {
     const { text, multiplier } = valueOf(settings, name);
-    return /^\+?\d+$/.test(text) ? Number(text) * multiplier : Infinity;
+    // The broker reads "-0" as 0.
+    return /^(?:\+?\d+|-0+)$/.test(text) ? Math.abs(Number(text)) * multiplier : Infinity;
   };
   return {
     compacts: policies.includes("compact"),

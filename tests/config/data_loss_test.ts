@@ -11,6 +11,7 @@ const CASES: readonly (readonly [before: Settings, after: Settings, loss: string
   [{}, {}, null],
   [{}, { "retention.ms": "3600000" }, "records older than 1 hour"],
   [{}, { "retention.ms": "0" }, "records older than 0 ms"],
+  [{}, { "retention.ms": "-0" }, "records older than 0 ms"],
   [{}, { "retention.ms": "-1" }, null],
   [{}, { "retention.ms": "soon" }, null],
   [{ "retention.ms": "-1" }, { "retention.ms": null }, "records older than 7 days"],

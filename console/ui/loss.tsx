@@ -9,6 +9,8 @@ export function LossDialog() {
   const question = lossQuestion.value;
   if (question === null) return null;
   const cancel = () => question.answer(false);
+  // The second click of a double click in the dialog below can hit this button, before the user has read the question.
+  const accept = ({ detail: clickCount }: MouseEvent) => clickCount <= 1 && question.answer(true);
   return (
     <Dialog title="This cannot be undone" onClose={cancel}>
       <div class="stack">
@@ -18,7 +20,7 @@ export function LossDialog() {
         <ClusterName />
         <div class="actions">
           <Button onClick={cancel}>Cancel</Button>
-          <Button kind="danger" onClick={() => question.answer(true)}>Accept the loss</Button>
+          <Button kind="danger" onClick={accept}>Accept the loss</Button>
         </div>
       </div>
     </Dialog>

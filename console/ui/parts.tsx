@@ -66,7 +66,7 @@ export function Tabs({ label, tabs }: { readonly label: string; readonly tabs: r
 interface ButtonProps extends Children {
   readonly kind?: "primary" | "danger" | "quiet" | undefined;
   readonly type?: "button" | "submit";
-  readonly onClick?: () => unknown;
+  readonly onClick?: (event: MouseEvent) => unknown;
   readonly disabled?: boolean;
   /** Name for screen readers, if the text alone is not enough. */
   readonly label?: string;

@@ -87,7 +87,9 @@ test("a shorter retention and fewer replicas need a confirmation that names the 
   await lossDialog(page).getByText('In topic "careful", this deletes from now on: records older than 1 hour.').waitFor();
   await lossDialog(page).getByText(cluster.node(1).controller.image.clusterId).waitFor();
   await checkView(page, "loss");
-  // A second Enter must not accept the loss.
+  // Neither the second click of a double click nor a second Enter accepts the loss.
+  await page.getByRole("button", { name: "Accept the loss" }).dispatchEvent("click", { detail: 2 });
+  expect(await lossDialog(page).isVisible()).toBe(true);
   await page.keyboard.press("Enter");
   await lossDialog(page).waitFor({ state: "detached" });
   expect((await get()).configs).toEqual({});
@@ -133,6 +135,6 @@ test("a user adds replicas, sees the progress, cancels, and moves a partition", 
   await open(page, "Replicas of partition 1");
   await click(page, "Move to other nodes");
   await page.getByRole("textbox", { name: "Nodes" }).fill("3");
-  await submit(page, "Move");
+  await submitLoss(page, "Move", "keeps 1 of 3 replicas");
   await cluster.until(({ topics }) => topics.get("growing")!.partitions.map(({ replicas }) => replicas.join()).join(" ") === "1 3");
 });

@@ -40,6 +40,15 @@ test.each(TOPICS)("%s can be deleted only after allow.loss.of=%s", async (topic,
   await expect(broker.deleteTopic(topic)).rejects.toThrow("To accept the loss");
 });
 
+test("the HTTP API refuses to delete a protected _schemas before it asks, and then names the schemas as the loss", async () => {
+  await using started = await startWith("_schemas");
+  const { broker, cli, http } = started;
+  await broker.produce("_schemas", [{ key: JSON.stringify({ keytype: "NOOP", magic: 0 }), value: null }]);
+  expect(await http("DELETE", "")).toMatch(/^403 .*To accept the loss/);
+  await cli("config set topic/_schemas allow.loss.of=schemas");
+  expect(await http("DELETE", "")).toMatch(/^409 .*all schemas of the registry/);
+});
+
 test.each(TOPICS)("%s keeps its records, its partitions and its compaction", async (topic) => {
   await using started = await startWith(topic);
   const { broker, cli, http } = started;

@@ -2,8 +2,8 @@
 import type { Call, Services } from "../../../broker/mod.ts";
 import { describeConfigs, type EffectiveSettings, lossOfSettings, type NodeSettings, resolveTopicConfig } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
-import type { TopicImage } from "../../../state/mod.ts";
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
+import { deletionProblem, type TopicImage } from "../../../state/mod.ts";
 import { type LogStates, logStates } from "../log_states.ts";
 import { counted, someOf, topicsText } from "./words.ts";
 
@@ -19,6 +19,7 @@ export interface SettingsChange {
 
 const INTERNAL_CONTENT = new Map([
   [OFFSETS_TOPIC, "the committed offsets of all groups"],
+  [SCHEMAS_TOPIC, "all schemas of the registry"],
   [TRANSACTIONS_TOPIC, "the state of all transactions"],
 ]);
 
@@ -33,7 +34,9 @@ function recordCount({ topicId, partitions }: TopicImage, logs: LogStates): numb
   return count;
 }
 
+/** Returns null if the topic is empty, or if its deletion will be refused. */
 export async function lossOfTopic(services: Services, topic: TopicImage, deadline: Deadline): Promise<string | null> {
+  if (deletionProblem(topic) !== null) return null;
   const count = recordCount(topic, await logStates(services, [topic], deadline));
   if (count === 0) return null;
   const content = INTERNAL_CONTENT.get(topic.name);

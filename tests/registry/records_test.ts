@@ -89,7 +89,8 @@ test("undecodable records do not fail a page, and all unknown ids share one upda
   ];
   const skipped = (offsets: readonly number[]) => offsets.map((at) => ({ detail: expect.stringContaining(`value at offset ${at}`) }));
   expect(await search("broken", "field=id=7")).toMatchObject({ records: [{ offset: 4 }], skipped: skipped([0, 1, 2, 3]) });
-  expect(await search("broken", "contains=id")).toMatchObject({ records: [{ offset: 4 }], skipped: skipped([3]) });
+  expect(await search("broken", "contains=id")).toMatchObject({ records: [{ offset: 4 }], skipped: skipped([0, 1, 2, 3]) });
+  expect(await search("broken", "contains=id&in=key")).toMatchObject({ records: [], skipped: [] });
   using current = spyOn(schemas, "current");
   expect((await get("topics/broken/partitions/0/records")).records).toMatchObject(pageWith("no schema with this id"));
   current.mockImplementation(() => Promise.reject(new RegistryError("unavailable", "No leader")));

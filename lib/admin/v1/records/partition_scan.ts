@@ -197,7 +197,12 @@ export class PartitionScan {
       if (problem !== null && problem !== UNKNOWN_ID) return;
       this.#skip(`The ${part} at offset ${record.offset} is not JSON${problem === null ? "" : `, and ${problem}`}`);
     };
-    if (!filter.matches(searched, onUnreadable)) return;
+    if (!filter.matches(searched, onUnreadable)) {
+      // The bytes lack the names of fields and the digits of numbers. Keys are left out, because many are plain binary numbers.
+      const isUndecoded = decoded?.value?.problem === UNKNOWN_ID && !query.field && [undefined, "all", "value"].includes(query.in);
+      if (isUndecoded) this.#skip(`Searched only the bytes of the value at offset ${record.offset}: ${UNKNOWN_ID}`);
+      return;
+    }
     let headerBytes = 0;
     const headers = record.headers.slice(0, SHOWN_HEADERS)
       .filter(({ key, value }) => (headerBytes += key.length + (value?.length ?? 0)) <= SHOWN_BYTES);

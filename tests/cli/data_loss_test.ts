@@ -28,10 +28,15 @@ const IN_T = "In 1 topic: t, with up to 3 records, this can delete";
 
 test.each<[string, string, string[]]>([
   ["topic delete t empty", "Delete 2 topics: t, empty, with up to 3 records?", []],
-  ["topic delete __consumer_offsets", "and the committed offsets of all groups?", [AT_START]],
+  [
+    "topic delete __consumer_offsets",
+    "and the committed offsets of all groups?",
+    [AT_START, "config set topic/__consumer_offsets allow.loss.of=offsets"],
+  ],
   ["topic delete-records t --before 2", "Delete 2 records of 1 partition: t-0?", []],
   ["topic alter t empty --set retention.ms=1h", `${IN_T} records older than 1 hour.`, []],
   ["topic alter t --unset retention.ms", `${IN_T} records older than 100 hours.`, ["topic alter t --set retention.ms=-1"]],
+  ["config set topic/t retention.ms=-0", `${IN_T} records older than 0 ms.`, []],
   ["config set topic/t retention.bytes=1KiB", "larger than 1 KiB", []],
   ["config set topic/t cleanup.policy=compact", "all records but the last of each key", []],
   ["config set topic/t cleanup.policy=compact --append", "all records but the last of each key", []],
@@ -72,6 +77,12 @@ test.each<[string, string[]]>([
 ])("%s loses nothing after %j, and does not ask", async (line, before) => {
   await using broker = await brokerAfter(before);
   expect(await runAt(broker.bootstrapServers, line)).toMatchObject({ code: 0 });
+});
+
+test("config set --append does not report the added item as the whole list", async () => {
+  await using broker = await brokerAfter([]);
+  const { out, error } = await runAt(broker.bootstrapServers, "config set topic/empty cleanup.policy=compact --append");
+  expect(out + error).toContain("compact added to cleanup.policy");
 });
 
 test.each(["topic move t:0 --to 3", "topic set-replicas t --to 1"])("%s asks before it drops two of three replicas", async (line) => {

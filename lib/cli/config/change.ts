@@ -33,10 +33,23 @@ export async function changeConfigs(
   const admin = await context.clients.admin();
   if (!validateOnly) await confirm(context, () => lossOfChanges(admin, resources, changes));
   const done = await admin.alterConfigs(resources.map((resource) => ({ resource, changes })), { validateOnly });
-  const what = changes.map(({ name, operation, value }) => operation === "delete" ? `${name} unset` : `${name}=${value}`).join(", ");
+  const what = changes.map(changeText).join(", ");
   await settle(
     context,
     resources.flatMap((resource, row) => done[row] === undefined ? [] : [{ of: { resource: resourceText(resource) }, outcome: done[row] }]),
     ({ of }) => `${validateOnly ? "Would change" : "Changed"} ${of["resource"]}: ${what}`,
   );
+}
+
+function changeText({ name, operation, value }: ConfigChange): string {
+  switch (operation) {
+    case "set":
+      return `${name}=${value}`;
+    case "delete":
+      return `${name} unset`;
+    case "append":
+      return `${value} added to ${name}`;
+    case "subtract":
+      return `${value} removed from ${name}`;
+  }
 }

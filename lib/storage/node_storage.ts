@@ -15,6 +15,7 @@ import { type LogDependencies, StoredLog } from "./log/partition_log.ts";
 import { SegmentSyncs } from "./log/log_syncs.ts";
 import { LogTable } from "./log_table.ts";
 import { Maintenance } from "./cleanup/maintenance.ts";
+import { expiringOffsetCount } from "./cleanup/retention.ts";
 import type { Manifest } from "./checkpoint/manifest.ts";
 import { StoredRaft } from "./raft/raft_store.ts";
 import { Patience } from "./patience.ts";
@@ -227,6 +228,15 @@ export class NodeStorage implements Storage {
   async usage(deadline: Deadline): Promise<{ readonly path: string; readonly totalBytes: number; readonly usableBytes: number }> {
     const { totalBytes, freeBytes } = await this.#io.disk.space(this.#directory, deadline);
     return { path: this.#directory, totalBytes, usableBytes: freeBytes };
+  }
+
+  expiringOffsets(atMs: number): ReadonlyMap<Uuid, number> {
+    const counts = new Map<Uuid, number>();
+    for (const log of this.#logs.values()) {
+      const count = log.isClosed || log.offlineReason !== null ? 0 : expiringOffsetCount(log, atMs);
+      if (count > 0) counts.set(log.topicId, (counts.get(log.topicId) ?? 0) + count);
+    }
+    return counts;
   }
 
   /** Runs retention and compaction now instead of waiting for the timer. */

@@ -355,6 +355,8 @@ export interface Storage {
   setPatient(isPatient: boolean): void;
   /** Returns the path of the data directory with the total and free bytes of its disk, for DescribeLogDirs. */
   usage(deadline: Deadline): Promise<{ readonly path: string; readonly totalBytes: number; readonly usableBytes: number }>;
+  /** Returns the number of offsets that retention would delete at a future time, for each topic that has some. */
+  expiringOffsets(atMs: number): ReadonlyMap<Uuid, number>;
   /** Commits pending appends, writes a final checkpoint, closes all files and releases the directory's lock. */
   close(deadline: Deadline): Promise<void>;
 }

@@ -11,24 +11,33 @@ import type { StoredLog } from "../log/partition_log.ts";
  * If the active segment has expired too, rolls the log so that this segment can be deleted.
  */
 export function retentionStart(log: StoredLog, nowMs: number, countMax: number): number {
+  const count = expiredSegmentCount(log, nowMs, countMax, log.highWatermark);
+  const start = startWithout(log, count);
+  if (count > 0 && count === log.segments.length) log.roll();
+  return start;
+}
+
+/** Returns the number of offsets that retention deletes at a future time. Assumes that all records are committed by then. */
+export function expiringOffsetCount(log: StoredLog, atMs: number): number {
+  return Math.max(0, startWithout(log, expiredSegmentCount(log, atMs, Infinity, log.logEndOffset)) - log.logStartOffset);
+}
+
+const startWithout = (log: StoredLog, segmentCount: number): number =>
+  segmentCount === 0 ? log.logStartOffset : log.segments[segmentCount]?.base ?? log.logEndOffset;
+
+function expiredSegmentCount(log: StoredLog, nowMs: number, countMax: number, highWatermark: number): number {
   const { retentionBytes, retentionMs, cleanupPolicy } = log.settings;
-  if (!cleanupPolicy.delete) return log.logStartOffset;
+  if (!cleanupPolicy.delete) return 0;
   const { segments } = log;
   let excess = retentionBytes < 0 ? 0 : log.sizeBytes - retentionBytes;
-  let count = 0;
   for (const [index, segment] of segments.entries()) {
     const isActive = index === segments.length - 1;
     const newest = segment.newestMs(segments[index + 1]);
     const isOld = retentionMs >= 0 && segment.size > 0 && subtractInt64(nowMs, newest) > retentionMs;
     const isExcess = !isActive && excess >= segment.size && segment.size > 0;
     const end = segments[index + 1]?.base ?? log.logEndOffset;
-    if (count >= countMax || end > log.highWatermark || !isOld && !isExcess) return count === 0 ? log.logStartOffset : segment.base;
-    if (isActive) {
-      log.roll();
-      return log.logEndOffset;
-    }
+    if (index >= countMax || end > highWatermark || !isOld && !isExcess) return index;
     excess -= segment.size;
-    count++;
   }
-  return log.logStartOffset;
+  return segments.length;
 }

@@ -40,7 +40,7 @@ export const COMMANDS: CommandTable = {
     load: async () => (await import("./cluster/mod.ts")).clusterGroup,
   },
   backup: {
-    summary: "copy a running cluster to a directory",
+    summary: "copy a running cluster to a directory; list and delete backups",
     load: async () => (await import("./backup/mod.ts")).backupCommand,
   },
   restore: { summary: "restore a backup into a cluster", load: async () => (await import("./backup/mod.ts")).restoreCommand },

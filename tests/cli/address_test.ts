@@ -174,3 +174,8 @@ test("AdminRequest refuses another cluster, streams, invalid requests, and chang
     expect({ at, ...await send(changed) }).toMatchObject({ at, errorCode: errorCode("INVALID_REQUEST") });
   }
 });
+
+test("a command that deletes data does not use the default address if only an HTTP address is set", async () => {
+  const result = await run("topic delete orders --yes", { env: { BARNABAS_ADMIN_URL: OTHER } });
+  expect(result).toMatchObject({ code: 64, error: expect.stringContaining("only that of the HTTP API") });
+});

@@ -1,10 +1,10 @@
 /** Runs one command: parses its arguments, creates its context, handles signals and returns the exit code. */
 import type { HostProcess } from "../../io/real/process.ts";
 import type { ClientConfig } from "./client_config.ts";
-import type { CommonValues, Context } from "./context.ts";
+import type { Addresses, CommonValues, Context } from "./context.ts";
 import { type Command, DEFAULT_BOOTSTRAP } from "./declare.ts";
 import { endOf } from "./errors.ts";
-import { CommandFailed, ExitCode } from "./exit.ts";
+import { CommandFailed, ExitCode, UsageError } from "./exit.ts";
 import { commandHelp } from "./help.ts";
 import { diagnosed } from "./majority.ts";
 import type { OpenContext } from "./open_context.ts";
@@ -32,6 +32,7 @@ export async function runCommand(
   }
   const config = command.connects ? await (await import("./client_config.ts")).loadClientConfig(host, values.flags) : null;
   const { options: clientOptions, registryLogin, addresses } = config ?? NO_CONFIG;
+  refuseHalfAddress(command, addresses);
   const common = { ...values.flags, bootstrap: config === null ? "" : addresses.bootstrap ?? DEFAULT_BOOTSTRAP } as unknown as CommonValues;
   const out = new Output(host, {
     json: common.json === true,
@@ -82,4 +83,12 @@ function stopSignals(host: HostProcess, endsByItself: boolean): { readonly signa
     controller.abort();
   });
   return { signal: controller.signal, exitCode: () => exitCode };
+}
+
+/** Keeps a command that deletes data away from the default address, if the user has named another cluster only by its HTTP API. */
+function refuseHalfAddress({ isDestructive, flags }: Command, { bootstrap, adminUrl }: Addresses): void {
+  const canUseHttp = "url" in flags || "registry" in flags;
+  if (!isDestructive || canUseHttp || bootstrap !== null || adminUrl === null) return;
+  const advice = 'Add "--bootstrap HOST:PORT", set BARNABAS_BOOTSTRAP, or add bootstrap.servers to the profile';
+  throw new UsageError(`This command needs the address of a broker, but only that of the HTTP API is set ("${adminUrl}"). ${advice}`);
 }

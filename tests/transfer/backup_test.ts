@@ -138,6 +138,7 @@ test("a restore changes nothing if the backup is damaged or a topic has other re
     await produce(other, "orders", [value]);
     expect((await cli(other, "restore", directory)).error).toContain('Cannot restore "orders-0": it has other records');
   }
+  expect((await cli(other, "restore", directory)).error).toContain("choose the other topics with --topic");
   expect((await cli(other, "topic", "list")).out).not.toContain("first");
 });
 

@@ -1,6 +1,6 @@
 /** Each test has a case in which a backup, a restore or a mirror could lose records and report success. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { openCluster } from "../../lib/client/mod.ts";
 import { nextTurn } from "../../lib/io/mod.ts";
 import { crc32c } from "../../lib/protocol/mod.ts";
@@ -136,6 +136,20 @@ test.each(["x", "xy", "xyz"])("a backup equals a cluster that got an old data di
   expect(await read(earlier)).toBe("0a 1b 2c");
 });
 
+test("a backup keeps the records of an emptied topic after the cluster got an old data directory", async () => {
+  await using broker = await rewindableBroker();
+  const directory = newDirectory();
+  await write(broker, "a");
+  await broker.saveCopy();
+  await write(broker, "bc");
+  await cli(broker, "backup", directory);
+  await deleteBefore(broker, 3);
+  await cli(broker, "backup", directory);
+  await broker.putCopyBack();
+  await write(broker, "xyz");
+  expect((await cli(broker, "backup", directory)).out).toContain("Kept backup 1, which has the last copy of: orders");
+});
+
 test("a running mirror stops at a source that got an old data directory", async () => {
   await using source = await rewindableBroker();
   await using target = await startBroker();
@@ -190,6 +204,19 @@ test("a further backup shares no damaged file, and a backup of format 1 can be r
   await using target = await startBroker();
   expect(await cli(target, "restore", directory)).toMatchObject(OK);
   expect(await read(target)).toBe("0a 1b");
+});
+
+test("other files in a directory stop no further backup, and a damaged manifest hides no other backup", async () => {
+  await using broker = await startBroker();
+  const directory = newDirectory();
+  mkdirSync(`${directory}/.snapshot`, { recursive: true });
+  expect(await cli(broker, "backup", directory)).toMatchObject(OK);
+  writeFileSync(`${directory}/notes.txt`, "");
+  expect(await cli(broker, "backup", directory)).toMatchObject(OK);
+  writeFileSync(`${directory}/backup-2.json`, "{");
+  const listed = await cli(broker, "backup", "list", directory, "--json");
+  expect(listed).toMatchObject(failure('backup-2.json" is damaged'));
+  expect(JSON.parse(listed.out)).toMatchObject([{ number: 1 }]);
 });
 
 test("a backup names the records that an open transaction holds back", async () => {
@@ -281,11 +308,12 @@ test("mirror and restore refuse to continue a compacted topic whose tombstone ha
 test("backup takes neither a URL nor an action for a directory", async () => {
   await using broker = await startBroker();
   for (const command of ["backup", "restore"]) {
-    for (const url of ["s3://bucket/shop", "me@host:/shop"]) {
+    for (const url of ["s3://bucket/shop", "me@host:/shop", "host:shop", "s3:bucket/shop"]) {
       expect(await cli(broker, command, url)).toMatchObject(failure("not supported"));
     }
   }
   for (const words of [["ls"], ["verify"], ["create", "shop"], ["delete"]]) expect((await cli(broker, "backup", ...words)).code).toBe(64);
+  expect(await cli(broker, "restore", "2026-01-31T12:00:00Z")).toMatchObject(failure("has no complete backup"));
   const parent = newDirectory();
   await cli(broker, "backup", `${parent}/daily`);
   expect((await cli(broker, "backup", "list", parent)).out).toMatch(/daily +1 .* cluster/);

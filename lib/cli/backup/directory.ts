@@ -1,8 +1,9 @@
 /** `barnabas backup list` and `barnabas backup delete`. They need no cluster. */
 import { IoFailed } from "../../io/mod.ts";
-import { BackupDirectory, lastCopiesOf, summaryOf } from "../../transfer/mod.ts";
+import { BackupDirectory, lastCopiesOf, type Manifest, summaryOf, TransferFailed } from "../../transfer/mod.ts";
 import { confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
+import { CommandFailed } from "../framework/exit.ts";
 import { visible } from "../framework/output.ts";
 import { sizeText, timeText } from "../framework/values.ts";
 
@@ -17,29 +18,42 @@ const COLUMNS = [
   { title: "ONLY COPY OF" },
 ] as const;
 
-/** Lists the backups of a directory, or if it has none, those of its subdirectories. */
+/** Lists the backups of a directory, or if it has none, those of its subdirectories. Fails afterward if a manifest is damaged. */
 export async function listBackups(context: Context, path: string): Promise<void> {
   const { io, out, common } = context;
-  const rows = await rowsOf(context, path);
+  const problems: string[] = [];
+  const rows = await rowsOf(context, path, problems);
   const entries = rows.length > 0 ? [] : await io.disk.list(path, io.deadlines.in("list the backups", common.timeout));
   for (const name of entries.filter(({ kind }) => kind === "directory").map(({ name }) => name).sort()) {
     rows.push(
-      ...await rowsOf(context, `${path}/${name}`).catch((error: unknown) => {
+      ...await rowsOf(context, `${path}/${name}`, problems).catch((error: unknown) => {
         if (!(error instanceof IoFailed)) throw error;
         out.note(visible(`Skipped "${name}": ${error.message}`));
         return [];
       }),
     );
   }
-  if (rows.length === 0) out.note(visible(`"${path}" has no backups. To look elsewhere, run "barnabas backup list DIRECTORY"`));
+  if (rows.length + problems.length === 0) {
+    out.note(visible(`"${path}" has no backups. To look elsewhere, run "barnabas backup list DIRECTORY"`));
+  }
   const cells = rows.map(({ directory, number, createdAtMs, scope, topicCount, recordCount, bytes, onlyCopies }) => {
     return [directory, number, timeText(createdAtMs), scope, topicCount, recordCount, sizeText(bytes), onlyCopies.join(", ")];
   });
   await out.result(rows, () => out.table(COLUMNS, cells));
+  if (problems.length > 0) throw new CommandFailed(problems[0]!);
 }
 
-async function rowsOf({ io }: Context, directory: string) {
-  const all = await new BackupDirectory(io, directory).manifests();
+async function rowsOf({ io }: Context, directory: string, problems: string[]) {
+  const files = new BackupDirectory(io, directory);
+  const all: Manifest[] = [];
+  for (const number of await files.numbers()) {
+    try {
+      all.push(await files.manifest(number));
+    } catch (error) {
+      if (!(error instanceof TransferFailed)) throw error;
+      problems.push(error.message);
+    }
+  }
   return all.map((manifest) => {
     const onlyCopies = lastCopiesOf(manifest, all.filter((other) => other !== manifest));
     return { directory, ...summaryOf(manifest), onlyCopies };

@@ -19,8 +19,8 @@ const RECORD_FILE = /^\d+-\d+\.log$/;
 const UNWRITABLE = ["EACCES", "EPERM", "EROFS", "EINVAL"];
 const TEMPORARY = "manifest.tmp";
 const OTHER_ENTRIES = ["lock", "records", TEMPORARY, "lost+found"];
-/** A scheme or a host before the path, as in `s3://bucket` or `me@host:/path`. One letter is a drive of Windows. */
-const REMOTE = /^[\w.@+-]{2,}:\//;
+/** A scheme or a host, as in `s3://bucket` or `me@host:path`. One letter is a drive of Windows, and `10:30` is a time. */
+const REMOTE = /^[\w.@+-]{2,}:(?!(?<=\d:)\d\d)/;
 
 export interface BackupTask extends Task {
   readonly io: Io;
@@ -48,10 +48,13 @@ export class BackupDirectory {
     return this.#io.deadlines.in("backup", DISK_MS);
   }
 
-  /** Creates the directory, and locks it against other backups. @throws {TransferFailed} if it has other content. */
+  /** Creates the directory, and locks it against other backups. @throws {TransferFailed} if it has another purpose. */
   async lock(): Promise<{ release(): void }> {
     const { disk } = this.#io;
-    const foreign = (await this.#list("")).find((name) => !MANIFEST.test(name) && !OTHER_ENTRIES.includes(name));
+    const names = await this.#list("");
+    // File managers and file servers add hidden entries, and users add notes to their backups.
+    const hasBackups = names.some((name) => MANIFEST.test(name));
+    const foreign = hasBackups ? undefined : names.find((name) => !name.startsWith(".") && !OTHER_ENTRIES.includes(name));
     if (foreign !== undefined) throw new TransferFailed(`Cannot back up to "${this.path}": it contains "${foreign}". Use a new directory`);
     await disk.makeDirectory(`${this.path}/records`, this.#deadline);
     await this.#syncParents();

@@ -80,8 +80,9 @@ async function beginningOf(run: Run, range: Range, previous: PartitionBackup | u
   const { start, end, topicId } = range;
   const empty: Beginning = { files: [], endOffset: start, anchor: null };
   const anew = (continuation: Continuation) => ({ beginning: empty, continuation });
-  if (previous === undefined || previous.endOffset <= start || previous.files.length === 0) return anew("unknown");
-  if (previous.endOffset > end) return anew("differs");
+  if (previous === undefined || previous.endOffset <= start) return anew("unknown");
+  // A copy without files has nothing to compare, but the log start has moved back. An older backup may have the lost records.
+  if (previous.endOffset > end || previous.files.length === 0) return anew("differs");
   const files = previous.files.filter(({ endOffset }) => endOffset > start);
   // Compaction may have removed a tombstone since the previous backup, which still has the value.
   const mayShare = !run.isFull && !isCompacted && previous.startOffset <= start;

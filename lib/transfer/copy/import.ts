@@ -2,7 +2,7 @@
 import { type AdminContext, expectNoError, KafkaError } from "../../client/mod.ts";
 import { invariant } from "../../io/mod.ts";
 import { baseOffsetOf, batchesFrom, COPY_OFFSETS_MAX, gapBatches, ImportRecords, lastOffsetOf, wholeBatchAt } from "../../protocol/mod.ts";
-import { continuationOf, type Original, tailOf } from "./continuation.ts";
+import { continuationOf, isCopyOf, type Original, tailOf } from "./continuation.ts";
 import { atLeader, offsetsAt } from "./export.ts";
 import { type Log, nameOf, type Place, TransferFailed } from "./types.ts";
 
@@ -27,9 +27,12 @@ export async function importedRange(requests: AdminContext, place: Place, origin
   const [end] = await offsetsAt(requests, [place], "latest");
   const tail = await tailOf(requests, place, start!, end!);
   const range = { startOffset: tail.startOffset, endOffset: tail.endOffset, hasRecords: tail.lastBatch !== null };
-  if (await continuationOf(tail, original) === "continues") return range;
-  const advice = "Stop its producers, and delete the topic";
-  throw new TransferFailed(`Cannot restore "${nameOf(place)}": it has other records, up to offset ${end}. ${advice}`);
+  const continuation = await continuationOf(tail, original);
+  if (continuation === "continues") return range;
+  const isOlderCopy = continuation === "unknown" && isCopyOf(tail, original.topicId);
+  const found = isOlderCopy ? "records of an earlier copy that the backup no longer has" : "other records";
+  const advice = "If these are not needed, stop its producers, and delete the topic. Otherwise choose the other topics with --topic";
+  throw new TransferFailed(`Cannot restore "${nameOf(place)}": it has ${found}, up to offset ${end}. ${advice}`);
 }
 
 /**

@@ -6,7 +6,7 @@ import { type Cluster, KafkaError, type TopicView } from "../../client/mod.ts";
 import { lossOfSettings } from "../../config/mod.ts";
 import { type BatchHeader, forEachBatch, isControl, readBatchHeader } from "../../protocol/mod.ts";
 import { addAccess, checkImports, planAccess } from "../copy/access.ts";
-import { deletedKeyIn, type Original } from "../copy/continuation.ts";
+import { differingKeyIn, type Original } from "../copy/continuation.ts";
 import { logOf } from "../copy/export.ts";
 import { activeGroups, commitOffsets, type GroupCopy } from "../copy/groups.ts";
 import { type Imported, importedRange, importPartition, NOTHING_IMPORTED } from "../copy/import.ts";
@@ -174,10 +174,12 @@ const asMap = (settings: Settings) => new Map(Object.entries(settings));
 async function checkedRange({ requests }: Session, { name, topicId }: TopicView, partition: number, original: Original): Promise<Imported> {
   const place = { topic: name, topicId, partition };
   const range = await importedRange(requests, place, original);
-  const mayMissTombstones = original.isCompacted && range.hasRecords;
-  const offset = mayMissTombstones ? await deletedKeyIn(logOf(requests, place, range.startOffset, range.endOffset), original.log) : null;
+  const mayDiffer = original.isCompacted && range.hasRecords;
+  const offset = mayDiffer ? await differingKeyIn(logOf(requests, place, range.startOffset, range.endOffset), original.log) : null;
   if (offset === null) return range;
-  throw new TransferFailed(`Cannot restore "${nameOf(place)}": the key at its offset ${offset} is deleted in the backup. Delete the topic`);
+  throw new TransferFailed(
+    `Cannot restore "${nameOf(place)}": the key at offset ${offset} differs, or is deleted in the backup. Delete the topic`,
+  );
 }
 
 async function checkGroups(session: Session, groups: readonly GroupCopy[]): Promise<void> {

@@ -17,7 +17,7 @@ import {
 import { batchAt } from "./export.ts";
 import type { Log, Place } from "./types.ts";
 
-/** Maximum number of keys in memory. `deletedKeyIn` reads the logs once more for each such number of keys. */
+/** Maximum number of keys in memory. With more, `differingKeyIn` reads the logs several times. */
 const KEYS_MAX = 1_000_000;
 
 /** The end of a copy. An import appends only at the expected offset, so a foreign record is always the last one. */
@@ -84,35 +84,42 @@ export async function tailOf(requests: AdminContext, place: Place, startOffset: 
 }
 
 /**
- * Finds a value in the copy of a compacted topic whose key the original no longer has. The copy has then missed a tombstone, because that
- * expired first. Reads both logs. Returns the offset of the value, or null.
+ * Compares the latest value of each key in a compacted topic and in its copy. They differ if a tombstone has expired before it was copied,
+ * or if compaction hides that the original has lost records. Reads both logs. Returns the offset of a differing record, or null.
  */
-export async function deletedKeyIn(copy: Log, original: Log): Promise<number | null> {
-  for (let from = Math.max(copy.startOffset, original.startOffset); from < copy.endOffset;) {
-    const { offsets, next } = await keysWithValues(copy, from);
-    if (offsets.size === 0) return null;
-    for await (const { key } of recordsOf(original, original.startOffset, Infinity)) {
-      if (key !== null && offsets.delete(hashOf(key)) && offsets.size === 0) break;
-    }
-    const [missed] = offsets.values();
-    if (missed !== undefined) return missed;
-    from = next;
+export async function differingKeyIn(copy: Log, original: Log, keysMax = KEYS_MAX): Promise<number | null> {
+  /** The parts of the keys that are yet to be compared. A part with too many keys is split in two. */
+  const parts = [{ modulus: 1, remainder: 0 }];
+  for (let part; (part = parts.pop()) !== undefined;) {
+    const { modulus, remainder } = part;
+    const offsets = await differingKeys(copy, original, (hash) => hash % modulus === remainder, keysMax);
+    if (offsets === null) parts.push({ modulus: 2 * modulus, remainder }, { modulus: 2 * modulus, remainder: remainder + modulus });
+    else for (const offset of offsets.values()) return offset;
   }
   return null;
 }
 
-/** Returns the keys from `from` on whose last record is no tombstone, and the first offset whose key had no room. */
-async function keysWithValues(log: Log, from: number) {
-  const offsets = new Map<number, number>();
-  let next = log.endOffset;
-  for await (const { key, value, offset } of recordsOf(log, from, log.endOffset)) {
-    if (key === null) continue;
-    const hash = hashOf(key);
-    if (value === null) offsets.delete(hash);
-    else if (offsets.size < KEYS_MAX || offsets.has(hash)) offsets.set(hash, offset);
-    else next = Math.min(next, offset);
+/** Returns the offset of each chosen key that differs, by its hash. Returns null if there are too many keys. */
+async function differingKeys(copy: Log, original: Log, isChosen: (hash: number) => boolean, keysMax: number) {
+  const from = Math.max(copy.startOffset, original.startOffset);
+  const values = new Map<number, { readonly offset: number; readonly crc: number }>();
+  for await (const { key, value, offset } of recordsOf(copy, from, copy.endOffset)) {
+    const hash = key && hashOf(key);
+    if (hash === null || !isChosen(hash)) continue;
+    if (value === null) values.delete(hash);
+    else if (values.set(hash, { offset, crc: crc32c(value) }).size > keysMax) return null;
   }
-  return { offsets, next };
+  // The last record of a key in the original decides.
+  const differing = new Map(Array.from(values, ([hash, { offset }]) => [hash, offset]));
+  for await (const { key, value, offset } of recordsOf(original, from, Infinity)) {
+    const hash = key && hashOf(key);
+    if (hash === null || !isChosen(hash)) continue;
+    const copied = values.get(hash);
+    const isSame = value === null ? copied === undefined : copied?.offset === offset && copied.crc === crc32c(value);
+    if (isSame || offset >= copy.endOffset) differing.delete(hash);
+    else if (differing.set(hash, offset).size > keysMax) return null;
+  }
+  return differing;
 }
 
 /** Returns a hash of 53 bits. */

@@ -7,7 +7,7 @@ import { activeGroups, commitOffsets, compareOffsets, readGroups, withinRecords 
 import { Notes, openSession, type Session, withNames } from "../copy/session.ts";
 import { sumOf, TransferFailed } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
-import { checkTombstones, locate } from "./positions.ts";
+import { checkKeys, locate } from "./positions.ts";
 import { copyRecords } from "./records.ts";
 import { attempt, attemptEach, type Copy, type MirroredTopic, type Round, stop } from "./round.ts";
 import { alignTopics, createMissing, readSettings } from "./topics.ts";
@@ -111,7 +111,7 @@ export class Mirror {
       await copyRecords(round, ready.filter(({ topic }) => topic === SCHEMAS_TOPIC), Infinity);
       await copyRecords(round, ready, until);
       isCutShort = this.#io.clock.mono() >= until && round.recordCount > 0;
-      await checkTombstones(round, this.#topics, new Set(ready));
+      await checkKeys(round, this.#topics, new Set(ready));
       if (isFull) hasBlockedGroups = await this.#copyOffsets(round);
     });
     const copies = this.#topics.flatMap(({ copies }) => copies);

@@ -1,6 +1,6 @@
 /** Finds where each copy continues, and checks that the target's records come from the source. */
 import { listOffsets } from "../../client/mod.ts";
-import { continuationOf, deletedKeyIn, isCopyOf, tailOf } from "../copy/continuation.ts";
+import { continuationOf, differingKeyIn, isCopyOf, tailOf } from "../copy/continuation.ts";
 import { anchorAt, logOf } from "../copy/export.ts";
 import type { Session } from "../copy/session.ts";
 import { isCompacted } from "../copy/topics.ts";
@@ -59,8 +59,8 @@ async function compare(round: Round, topic: MirroredTopic, copy: Copy, position:
   Object.assign(copy, { position, anchor, mayMissTombstones: tail.lastBatch !== null });
 }
 
-/** Stops the copies of compacted topics that have reached the end of the source, but have missed a tombstone on the way. */
-export async function checkTombstones(round: Round, topics: readonly MirroredTopic[], located: ReadonlySet<Copy>): Promise<void> {
+/** Stops the copies of compacted topics that have reached the end of the source, but differ from it in a key. */
+export async function checkKeys(round: Round, topics: readonly MirroredTopic[], located: ReadonlySet<Copy>): Promise<void> {
   const due = copiesOf(topics.filter(({ settings, isReady }) => isReady && isCompacted(settings))).filter(({ copy }) =>
     located.has(copy) && copy.mayMissTombstones && copy.position !== null && copy.position >= copy.stableEnd
   );
@@ -68,9 +68,10 @@ export async function checkTombstones(round: Round, topics: readonly MirroredTop
     const position = copy.position!;
     const copied = logOf(round.target.requests, { ...copy, topicId: topic.target.topicId }, copy.targetStart, position);
     const original = logOf(round.source.requests, copy, copy.start, position);
-    // The target may compact a value and its tombstone while they are read. The value is then gone the second time.
-    const offset = await deletedKeyIn(copied, original) === null ? null : await deletedKeyIn(copied, original);
-    if (offset !== null) stop(copy, `the source has deleted the key at offset ${offset}, and its tombstone expired before it was copied`);
+    // Either side may remove a tombstone after its value was read. The value is then gone the second time.
+    const offset = await differingKeyIn(copied, original) === null ? null : await differingKeyIn(copied, original);
+    const causes = "its tombstone expired before it was copied, or the source has lost records";
+    if (offset !== null) stop(copy, `the key at offset ${offset} differs from the source, because ${causes}`);
     copy.mayMissTombstones = false;
   });
 }

@@ -1,7 +1,7 @@
 /** Mirrors between real nodes in this process. A new `Mirror` stands for a restart, because the mirror stores nothing. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { Mirror } from "../../lib/transfer/mod.ts";
-import { type Cluster, KafkaError, openCluster } from "../../lib/client/mod.ts";
+import { exportPartition, Mirror } from "../../lib/transfer/mod.ts";
+import { AdminContext, type Cluster, KafkaError, openCluster } from "../../lib/client/mod.ts";
 import { type Api, baseOffsetOf, DescribeConfigs, encodeBatch, Fetch, ImportRecords } from "../../lib/protocol/mod.ts";
 import { Admin, Broker, type ClientOptions, Consumer, Producer } from "../../mod.ts";
 import { io } from "../client/setup.ts";
@@ -297,4 +297,25 @@ test("mirror does not wait for a silent broker once for each partition", async (
   expect(fetches).toBeLessThan(24);
   isSilent = false;
   expect(await round()).toMatchObject({ isCaughtUp: true });
+});
+
+test("mirror and backup wait for a source that throttles them with empty responses, as Apache Kafka does", async () => {
+  await using source = await start(1);
+  await using target = await start();
+  await source.write("ab");
+  let count = 0;
+  onResponse(source.cluster, Fetch, (response) => count++ % 2 === 0 && Object.assign(response, { throttleTimeMs: 1, responses: [] }));
+  expect(await mirrorOf(source, target)()).toMatchObject({ recordCount: 2, problems: [] });
+  const place = { ...ORDERS, topicId: (await source.admin.listTopics())[0]!.topicId };
+  const parts = exportPartition(new AdminContext(io, source.cluster), place, { endOffset: 0, anchor: null }, 2);
+  expect(await Array.fromAsync(parts)).toMatchObject([{ recordCount: 2 }]);
+});
+
+test("mirror waits for a source whose memory for responses is in use", async () => {
+  await using source = await start(300);
+  await using target = await start();
+  await using producer = await Producer.connect(source.options);
+  const value = new Uint8Array(130_000);
+  await Promise.all(Array.from({ length: 300 }, (_, partition) => producer.send({ topic: "orders", partition, value })));
+  expect(await mirrorOf(source, target)()).toMatchObject({ recordCount: 300, problems: [] });
 });

@@ -141,9 +141,7 @@ export function fetchAt(
   const request = { maxWaitMs: 0, minBytes: 1, isolationLevel, topics: [{ topic, topicId: topicId as Uuid, partitions }] };
   const action = `read "${nameOf(place)}" at offset ${fetchOffset}`;
   return atLeader(requests, place, "read", async (node, deadline) => {
-    const { errorCode, responses } = await requests.cluster.call(node, Fetch, request, { deadline });
-    expectNoError(errorCode, action);
-    const row = responses[0]?.partitions[0];
+    const row = topicsIn(await requests.cluster.call(node, Fetch, request, { deadline }), action)[0]?.partitions[0];
     if (row === undefined) throw failureOf("UNKNOWN_SERVER_ERROR", action, "it is missing in the broker's response");
     if (errorName(row.errorCode) === "OFFSET_OUT_OF_RANGE" || row.divergingEpoch.endOffset >= 0) return null;
     expectNoError(row.errorCode, action);
@@ -152,6 +150,13 @@ export function fetchAt(
     if (wholeBatchAt(records, 0) === 0) throw failureOf("OFFSET_NOT_AVAILABLE", action);
     return { ...row, records };
   });
+}
+
+/** Returns the topics of a response. Apache Kafka returns none to a client above its quota. @throws {KafkaError} then retriable. */
+export function topicsIn({ errorCode, throttleTimeMs, responses }: Infer<typeof Fetch.response>, action: string) {
+  expectNoError(errorCode, action);
+  if (responses.length === 0 && throttleTimeMs > 0) throw failureOf("THROTTLING_QUOTA_EXCEEDED", action);
+  return responses;
 }
 
 /** Calls `attempt` with the partition's leader, and retries. @throws {KafkaError} */

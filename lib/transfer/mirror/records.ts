@@ -1,5 +1,5 @@
 /** Copies records: fetches many partitions of the source in one request, and imports each into the target. */
-import { type AdminContext, atLeaders, byTopic, expectNoError, type Outcome, outcomeOf, partitionKey } from "../../client/mod.ts";
+import { type AdminContext, atLeaders, byTopic, type Outcome, outcomeOf, partitionKey } from "../../client/mod.ts";
 import {
   baseOffsetOf,
   errorCode as codeOf,
@@ -11,7 +11,7 @@ import {
   type Uuid,
   wholeBatchAt,
 } from "../../protocol/mod.ts";
-import { batchAt, converted, FETCH_BYTES, type Fetched, isReplaced, offsetOfAnchor, READ_COMMITTED } from "../copy/export.ts";
+import { batchAt, converted, FETCH_BYTES, type Fetched, isReplaced, offsetOfAnchor, READ_COMMITTED, topicsIn } from "../copy/export.ts";
 import { appendAt, appendsOf, isAtOtherOffset } from "../copy/import.ts";
 import { nameOf, sumOf, valueOf } from "../copy/types.ts";
 import { slicesOf } from "../copy/work.ts";
@@ -21,6 +21,8 @@ import { attempt, type Copy, type Round, stop } from "./round.ts";
 /** Limits of a slice: the partitions that are fetched together. `Work` limits the number of slices in memory. */
 const SLICE_PARTITIONS = 64;
 const SLICE_BYTES = 8 * 1024 * 1024;
+/** The records exist, but a broker that may not wait returns none while other responses use its memory. */
+const FETCH_WAIT_MS = 2_000;
 const MAGIC_AT = 16;
 const NOTHING = new Uint8Array(0);
 
@@ -88,9 +90,8 @@ async function fetchSlice(requests: AdminContext, slice: readonly Copy[], read: 
       partitions: rows.map((copy) => ({ partition: copy.partition, ...read(copy) })),
     }));
     const maxBytes = Math.ceil(SLICE_BYTES * copies.length / slice.length);
-    const request = { maxWaitMs: 0, minBytes: 1, maxBytes, isolationLevel: READ_COMMITTED, topics };
-    const { errorCode, responses } = await requests.cluster.call(node, Fetch, request, { deadline });
-    expectNoError(errorCode, "read the source");
+    const request = { maxWaitMs: FETCH_WAIT_MS, minBytes: 1, maxBytes, isolationLevel: READ_COMMITTED, topics };
+    const responses = topicsIn(await requests.cluster.call(node, Fetch, request, { deadline }), "read the source");
     return new Map(responses.flatMap(({ topic: name, topicId, partitions }) => {
       const topic = name || (topics.find((one) => one.topicId === topicId)?.topic ?? "");
       return partitions.map((row) => {

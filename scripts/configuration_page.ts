@@ -65,7 +65,8 @@ function table(rows: readonly Explanation[]): string {
 function unsupportedTable(ours: ReadonlySet<string>): string {
   const golden = readFileSync(new URL("../tests/golden/config/kafka-4.3.1-broker-configs.tsv", import.meta.url), "utf8");
   const theirs = golden.split("\n").slice(1).map((line) => line.split("\t")[0]!).filter((name) => name !== "" && !ours.has(name));
-  const rules = unsupportedSettings.map((rule) => ({ rule, names: theirs.filter((name) => unsupportedRule(name) === rule).map(code) }));
+  const byRule = Map.groupBy(theirs, (name) => unsupportedRule(name));
+  const rules = unsupportedSettings.map((rule) => ({ rule, names: (byRule.get(rule) ?? []).map(code) }));
   const lines = rules.map(({ rule: { names: { source }, why, group, judge }, names }) => {
     const shown = names.length > 0
       ? names.join(", ")

@@ -2,11 +2,15 @@
 import type { AdminApi, Outcome, PartitionOutcome, Position, TopicPartition, TopicView } from "../client/mod.ts";
 import { resetOffset, type ResetTarget } from "../protocol/mod.ts";
 import type { Context } from "./framework/context.ts";
+import { isKafkaError } from "./framework/errors.ts";
 import { CommandFailed } from "./framework/exit.ts";
 import { partitionErrors, valueOf } from "./framework/outcomes.ts";
 import { type Output, visible } from "./framework/output.ts";
 import { type Isolation, startsOfLast } from "./records/last.ts";
 import { counted, type OffsetSpec, parseTopicPartitions } from "./framework/values.ts";
+
+/** Longest wait for the counts in a question. An offline partition never answers, and its owner may want to delete it. */
+const COUNT_TIMEOUT_MS = 2_000;
 
 /**
  * Expands flag values such as `orders` or `orders:0,3-5` into a list of partitions.
@@ -50,7 +54,22 @@ export async function endsOf(out: Output, admin: AdminApi, partitions: readonly 
  * Returns the number of offsets of each topic, which is the upper limit of its records. It is null if a partition does not answer. Topics
  * that do not exist have none.
  */
-export async function recordCounts(admin: AdminApi, topics: readonly string[]): Promise<ReadonlyMap<string, number | null>> {
+export async function recordCounts(
+  { clients, clientsOf }: Context,
+  topics: readonly string[],
+): Promise<ReadonlyMap<string, number | null>> {
+  const own = clientsOf(clients.bootstrap, Math.min(clients.timeoutMs, COUNT_TIMEOUT_MS));
+  try {
+    return await countsOf(await own.admin(), topics);
+  } catch (error) {
+    if (isKafkaError(error) || error instanceof CommandFailed) return new Map(topics.map((topic) => [topic, null]));
+    throw error;
+  } finally {
+    await own.close();
+  }
+}
+
+async function countsOf(admin: AdminApi, topics: readonly string[]): Promise<ReadonlyMap<string, number | null>> {
   const counts = new Map<string, number | null>();
   const partitions: TopicPartition[] = [];
   for (const [topic, view] of await admin.describeTopics([...new Set(topics)])) {

@@ -64,7 +64,8 @@ test("SIGTERM under load exits with 0, and all acknowledged records remain witho
   await honest.goesOn(50);
   expect(await node.stop()).toBe(0);
   expect((await honest.stop()).join()).toContain("closed the connection");
-  node = await mustStart(directory);
+  // The records have old timestamps, so the default retention would cause a warning.
+  node = await mustStart(directory, { flags: ["--set", "log.retention.ms=-1"] });
   expect(await endOffset(node)).toBeGreaterThanOrEqual(honest.rounds);
   expect(await node.said()).toBe("");
   expect(await node.stop()).toBe(0);

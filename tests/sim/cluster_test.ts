@@ -81,8 +81,8 @@ test("the tier registry compacts the schemas and violates no invariant", async (
 
 test("the tier transfer compares copies after refusals and old disks, and violates no invariant", async () => {
   const transfer = await TIERS.transfer!();
-  const results = [1, 2, 3, 4].map((seed) => transfer.run(transfer.plan(seed)));
-  expect(results.map(({ violation }) => violation)).toEqual([null, null, null, null]);
+  const results = Array.from({ length: seedCount(10, 4) }, (_, at) => transfer.run(transfer.plan(at + 1)));
+  expect(results.map(({ violation }) => violation)).toEqual(results.map(() => null));
   for (const name of ["compared", "refused", "backups", "rewinds"]) {
     expect([name, results.some(({ counts }) => name in counts)]).toEqual([name, true]);
   }

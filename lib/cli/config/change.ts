@@ -31,7 +31,7 @@ export async function changeConfigs(
   validateOnly: boolean,
 ): Promise<void> {
   const admin = await context.clients.admin();
-  if (!validateOnly) await confirm(context, () => lossOfChanges(admin, resources, changes));
+  if (!validateOnly) await confirm(context, () => lossOfChanges(context, resources, changes));
   const done = await admin.alterConfigs(resources.map((resource) => ({ resource, changes })), { validateOnly });
   const what = changes.map(changeText).join(", ");
   await settle(

@@ -2,6 +2,7 @@
 import type { AdminApi, ConfigChange, ConfigEntry, ConfigResource, Outcome } from "../../client/mod.ts";
 import { type EffectiveSettings, listDefault, lossOfSettings, type Setting, topicSettings } from "../../config/mod.ts";
 import { listed } from "../framework/confirm.ts";
+import type { Context } from "../framework/context.ts";
 import { valueOf } from "../framework/outcomes.ts";
 import { recordCounts, recordsText } from "../partitions.ts";
 
@@ -15,16 +16,17 @@ type Loss = readonly [topic: string, records: string | null];
 
 /** Returns the question for the user, or null if the changes delete no records. @throws {KafkaError} if the settings are unknown. */
 export async function lossOfChanges(
-  admin: AdminApi,
+  context: Context,
   resources: readonly ConfigResource[],
   changes: readonly ConfigChange[],
 ): Promise<string | null> {
+  const admin = await context.clients.admin();
   const topics = resources.flatMap(({ type, name }) => type === "topic" ? [name] : []);
   const brokers = resources.filter(({ type }) => type === "broker");
   const ofBrokers = await Promise.all(brokers.map((broker) => lossesOfDefaults(admin, broker, changes)));
   const losses = [...await lossesOfTopics(admin, topics, changes), ...ofBrokers.flat()].filter(([, records]) => records !== null);
   if (losses.length === 0) return null;
-  const counts = await recordCounts(admin, losses.map(([topic]) => topic));
+  const counts = await recordCounts(context, losses.map(([topic]) => topic));
   // Changing an empty topic is like creating it with the new settings.
   const withRecords = losses.filter(([topic]) => counts.get(topic) !== 0);
   const parts = Array.from(Map.groupBy(withRecords, ([, records]) => records), ([records, rows]) => {

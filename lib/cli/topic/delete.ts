@@ -25,7 +25,7 @@ export const deleteTopics = command({
   async run(context, { flags, args }) {
     const admin = await context.clients.admin();
     await confirm(context, async () => {
-      const records = recordsText([...(await recordCounts(admin, args.names)).values()]);
+      const records = recordsText([...(await recordCounts(context, args.names)).values()]);
       const state = args.names.flatMap((name) => INTERNAL_STATE.get(name) ?? []);
       return `Delete ${listed("topic", args.names)}, with ${[records, ...state].join(", and ")}`;
     });

@@ -29,6 +29,8 @@ export interface SourcedValue {
 /** The current values of all broker settings. The object is updated in place, so callers can keep it. */
 export type BrokerSettings = Omit<BrokerValues, "minInsyncReplicas"> & { readonly minInsyncReplicas: ConfiguredMinInSync };
 
+const SETTINGS_BY_KEY = new Map<string, Setting>(brokerSettings.map((setting) => [keyOf(setting.name), setting]));
+
 export class NodeSettings {
   readonly values: BrokerSettings;
   /** The values without dynamic overrides. */
@@ -124,12 +126,12 @@ export class NodeSettings {
 
   #refresh(): void {
     const values = this.values as Record<string, SettingValue | null>;
-    for (const setting of brokerSettings as readonly Setting[]) {
+    for (const [key, setting] of SETTINGS_BY_KEY) {
       const { name } = setting;
       const text = this.#dynamic.get(name) ?? this.#dynamicDefault.get(name) ?? this.#given.get(name) ?? this.#defaults.get(name);
       // The default of `min.insync.replicas` depends on the partition: see `effectiveMinInSync`.
       const fallback = name === MIN_IN_SYNC_CONFIG ? null : setting.default;
-      values[keyOf(name)] = text === undefined ? fallback : parsed(setting, text);
+      values[key] = text === undefined ? fallback : parsed(setting, text);
     }
     for (const [coarse, fine] of COARSER) if (this.sourced(fine)[0]!.source === "default") this.#takeCoarser(coarse, fine);
   }

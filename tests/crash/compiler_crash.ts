@@ -10,7 +10,8 @@ const SOURCE = [process.execPath, join(import.meta.dir, "../../main.ts")];
 /** Number of seeds for each tier. Each tier takes a few seconds. */
 const SEEDS = { raft: 20, peers: 7, metadata: 7, storage: 10, broker: 10, cluster: 3, failover: 1, unclean: 1 };
 const rounds = Number(process.env["COMPILER_ROUNDS"] ?? 1);
-const TIMEOUT_MS = 120_000;
+/** `.ci/run` gives this test only the processor time that the tests of the clients leave, so it may have to wait for their end. */
+const TIMEOUT_MS = 1_200_000;
 
 /** Returns the simulator's report, without the values that depend on the speed of the machine. */
 async function simulate(program: readonly string[], flags: readonly string[]): Promise<Record<string, unknown>> {

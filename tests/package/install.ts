@@ -51,7 +51,7 @@ try {
     const executable = await node(version);
     const withNode = (...command: readonly string[]) => run(project, executable, ...command);
     ended(`vitest in ${version}`, await withNode("node_modules/vitest/vitest.mjs", "run", "--testTimeout=60000"));
-    ended(`jest in ${version}`, await withNode("node_modules/jest/bin/jest.js", "--testMatch", "**/*.jest.cjs"));
+    ended(`jest in ${version}`, await withNode("node_modules/jest/bin/jest.js", "--testTimeout=60000", "--testMatch", "**/*.jest.cjs"));
     ended(`node:test in ${version}`, await withNode("--test", "orders.node.mjs"));
     ended(`the command in ${version}`, await withNode("node_modules/barnabas/barnabas.mjs", "version"));
   }

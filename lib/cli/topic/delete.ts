@@ -6,7 +6,7 @@ import { inOrder, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, endsOf, offsetsAt, partitionText, recordCounts, recordsText } from "../partitions.ts";
 import { counted, OFFSET_SPEC_FORM, parseOffsetSpec } from "../framework/values.ts";
 
-/** What the records of internal topics mean to users. */
+/** The content of each internal topic, in words for users. */
 const INTERNAL_STATE = new Map([
   ["__consumer_offsets", "the committed offsets of all groups"],
   ["__transaction_state", "the state of all transactions"],

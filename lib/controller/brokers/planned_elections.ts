@@ -14,7 +14,7 @@ export interface PlannedElectionsOptions {
   readonly image: () => MetadataImage;
 }
 
-/** Time after which the leaders are asked again. A leader ignores a request while its metadata is older than that of the sender. */
+/** Interval at which the requests are repeated. A leader ignores a request while its metadata is older than that of the sender. */
 const REPEAT_MS = 200;
 /** Maximum number of partitions in the requests of one round. */
 const PARTITIONS_MAX = 1_000;

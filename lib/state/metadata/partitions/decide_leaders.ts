@@ -116,7 +116,7 @@ export function electLeaders(
   return { records: changed.records(), reply };
 }
 
-/** Returns the result of a preferred leader election that the leader of the partition was asked to request. */
+/** Returns the result of a preferred leader election that goes through the current leader of the partition. */
 export function preferredElectionResult({ topics }: MetadataImage, key: PartitionKey): Row<PartitionImage> {
   const topic = topics.get(key.topic);
   const partition = topic?.partitions[key.partition];

@@ -13,7 +13,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   peers: [],
   access: [],
   upgrade: [],
-  elastic: [1798525070508],
+  elastic: [1798525070508, 1798545916910],
   registry: [],
   transfer: [44],
   handover: [1000004],

@@ -38,6 +38,8 @@ const PAUSE_MS_MIN = 200;
 const PAUSE_MS_PER_PARTITION = 0.05;
 /** Time until the next round while there is work, if no change of the metadata starts it sooner. */
 const RETRY_MS = 2_000;
+/** Time until the next round while a disk holds back moves. No event reports that it has room or answers again. */
+const DISK_RETRY_MS = 15_000;
 /** Time between two rounds in a calm cluster. Sizes change without any event. */
 const CALM_MS = 300_000;
 const COMMAND_MS = 10_000;
@@ -179,7 +181,8 @@ export class Balancer {
     const rebuilds = balanceEnable && this.#fencedFor(this.#rebuildMs).size > 0;
     if (!evensOut && !rebuilds && controller.image.leaving.size === 0) return false;
     const deadline = io.deadlines.in("balance", COMMAND_MS + this.#pauseMs);
-    const { moves, isComplete, obstacles, runningCount } = await this.#startMoves(evensOut, rebuilds, deadline);
+    const { moves, isComplete, obstacles, runningCount, waitsForDisk } = await this.#startMoves(evensOut, rebuilds, deadline);
+    if (waitsForDisk) this.#wake(DISK_RETRY_MS);
     const messages = obstacles.map(({ message }) => message);
     if (messages.join() !== this.#loggedObstacles) { for (const cause of messages) log("warn", "Replicas cannot move", { cause }); }
     this.#loggedObstacles = messages.join();

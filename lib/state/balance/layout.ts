@@ -45,6 +45,8 @@ export class Layout {
   readonly urgentCopies = new Tally();
   /** Set when a limit has prevented a move. */
   isLimited = false;
+  /** Set when a disk had no room for a replica. */
+  lacksRoom = false;
   /** Number of calls of `move`. */
   changes = 0;
   runningCount = 0;
@@ -126,7 +128,9 @@ export class Layout {
     const { totalBytes, freeBytes } = this.input.disks.get(id)!;
     const floor = Math.max(Math.min(totalBytes * FLOOR_SHARE, FLOOR_BYTES), this.input.freeBytesMin * 2);
     const reserve = Math.max(floor, Math.min(totalBytes * RESERVE_SHARE, this.bytes.of(id) + bytes));
-    return freeBytes - this.#incomingBytes.of(id) - bytes >= reserve;
+    const hasRoom = freeBytes - this.#incomingBytes.of(id) - bytes >= reserve;
+    this.lacksRoom ||= !hasRoom;
+    return hasRoom;
   }
 
   get isFull(): boolean {

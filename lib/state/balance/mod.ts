@@ -13,5 +13,6 @@ export function* planMoves(input: BalanceInput): Steps<BalancePlan> {
   // During an outage, the other brokers would only seem to be even.
   const isOutage = input.brokers.some(({ id }) => !layout.isEmptied(id) && !layout.targets.some((target) => target.id === id));
   if (input.evensOut && !isOutage && layout.targets.length > 1) yield* new Goals(layout).pursue();
-  return { moves: layout.moves(), isComplete: !layout.isLimited, isOutage, obstacles, runningCount: layout.runningCount };
+  const waitsForDisk = layout.lacksRoom || input.brokers.some(({ id, fenced }) => !fenced && !input.disks.has(id));
+  return { moves: layout.moves(), isComplete: !layout.isLimited, isOutage, waitsForDisk, obstacles, runningCount: layout.runningCount };
 }

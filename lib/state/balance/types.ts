@@ -65,6 +65,8 @@ export interface BalancePlan {
   readonly isComplete: boolean;
   /** Whether nothing was evened out because a broker is down or has not answered. */
   readonly isOutage: boolean;
+  /** Whether a disk lacks room, or a running broker has not described its disk. Both can end without a change of the metadata. */
+  readonly waitsForDisk: boolean;
   readonly obstacles: readonly Obstacle[];
   /** Number of partitions that were already moving. */
   readonly runningCount: number;

@@ -24,7 +24,7 @@ test("planMoves() moves nothing during an outage, and rebuilds only the replicas
   model.create("orders", times(4, 1), 2);
   model.join();
   model.fence(1);
-  expect(model.plan({ down: ids(1) })).toMatchObject({ moves: [], isOutage: true });
+  expect(model.plan({ down: ids(1) })).toMatchObject({ moves: [], isOutage: true, waitsForDisk: false });
   const { moves } = model.plan({ gone: ids(1), evensOut: false });
   expect(moves.map(({ reason, to }) => [reason, to.includes(nodeId(1))])).toEqual(times(3).map(() => ["gone", false]));
 });
@@ -34,9 +34,19 @@ test("planMoves() moves nothing if a running broker has not answered", () => {
   model.create("orders", times(6), 1);
   model.join();
   const disks = new Map([...model.input().disks].slice(1));
-  expect(model.plan({ disks })).toMatchObject({ moves: [], isOutage: true });
+  expect(model.plan({ disks })).toMatchObject({ moves: [], isOutage: true, waitsForDisk: true });
   model.setLeaving([1]);
   expect(model.plan({ disks, evensOut: false })).toMatchObject({ moves: [], isComplete: false, obstacles: [] });
+});
+
+test("planMoves() waits for a full disk only if a replica should move there", () => {
+  const model = new Model(2);
+  model.create("orders", times(6), 1);
+  const full = () => new Map([...model.input().disks].map(([id, disk]) => [id, { ...disk, freeBytes: 0 }]));
+  expect(model.plan({ disks: full() })).toMatchObject({ moves: [], waitsForDisk: false });
+  model.join();
+  expect(model.plan({ disks: full() })).toMatchObject({ moves: [], waitsForDisk: true });
+  expect(model.plan().waitsForDisk).toBe(false);
 });
 
 test("planMoves() keeps the only copy on a dead broker, and says so", () => {

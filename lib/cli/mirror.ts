@@ -20,7 +20,7 @@ export const mirrorCommand = command({
   details: `Copies topics with their settings, committed records and group offsets. Records keep their offsets, so consumers continue
 where they were. Only reads the source. After an interruption, run it again. See docs/mirror.md.`,
   connects: true,
-  json: "one line for each status: topicCount, partitionCount, recordCount, lag, failures, problems",
+  json: "one line for each status: topicCount, partitionCount, recordCount, lag, failures, problems, gaps",
   flags: {
     "from": { type: "string", value: "HOST:PORT", help: "brokers of the source; default bootstrap.servers of --from-config" },
     "from-config": { type: "string", value: "FILE", completes: "file", help: "client properties of the source, for TLS and the login" },
@@ -77,10 +77,11 @@ async function follow(context: Context, mirror: Mirror): Promise<void> {
 
 async function copyToEnd(context: Context, mirror: Mirror): Promise<void> {
   const report = reporter(context);
-  for (let rounds = 0, lag = Infinity;;) {
+  for (let rounds = 0, lag = Infinity, hasGaps = false;;) {
     const status = await mirror.round(true, FULL_ROUND_MS);
     if (!status.isCutShort || status.lag >= lag) rounds++;
     lag = status.lag;
+    hasGaps ||= status.gaps.length > 0;
     const isLast = status.isCaughtUp || rounds === ONCE_ROUNDS_MAX;
     await report(status, isLast || status.isCutShort);
     if (isLast) {
@@ -93,9 +94,14 @@ async function copyToEnd(context: Context, mirror: Mirror): Promise<void> {
           "The copy is incomplete: groups with members in the target lack offsets. Stop their consumers, and run this again",
         );
       }
-      if (status.isCaughtUp) return;
+      if (!status.isCaughtUp) {
+        throw new CommandFailed(
+          "The copy is incomplete: the source has new records or open transactions. Stop its producers, and run this again",
+        );
+      }
+      if (!hasGaps) return;
       throw new CommandFailed(
-        "The copy is incomplete: the source has new records or open transactions. Stop its producers, and run this again",
+        "The copy has reached the end, but lacks the deleted offsets above. Consumers skip them, and later runs do not report them",
       );
     }
     if (!status.isCutShort) await pause(context);
@@ -105,14 +111,18 @@ async function copyToEnd(context: Context, mirror: Mirror): Promise<void> {
 /** Returns a function that prints new messages, and the status line on request. A message that lasts is printed once. */
 function reporter({ out }: Context) {
   let [recordCount, shown] = [0, new Set<string>()];
+  /** The gaps since the last status line. */
+  let unlisted: readonly string[] = [];
   return async (status: MirrorStatus, hasLine: boolean): Promise<void> => {
     const { topicCount, partitionCount, lag, failures, problems, notes } = status;
     recordCount += status.recordCount;
-    const errors = [...failures, ...problems].filter((text) => !shown.has(text));
+    const gaps = [...unlisted, ...status.gaps];
+    unlisted = hasLine ? [] : gaps;
+    const errors = [...status.gaps, ...failures, ...problems].filter((text) => !shown.has(text));
     for (const text of errors.slice(0, ERRORS_SHOWN_MAX)) out.error(text);
     if (errors.length > ERRORS_SHOWN_MAX) out.error(`${errors.length - ERRORS_SHOWN_MAX} more: "--json" lists all`);
     for (const text of notes) if (!shown.has(text)) out.note(visible(text));
-    shown = new Set([...hasLine ? [] : shown, ...failures, ...problems, ...notes]);
+    shown = new Set([...hasLine ? [] : shown, ...status.gaps, ...failures, ...problems, ...notes]);
     if (!hasLine) return;
     const parts = [
       `Lag ${problems.length > 0 ? "unknown" : lag}: ${counted(topicCount, "topic")}`,
@@ -122,7 +132,7 @@ function reporter({ out }: Context) {
       ...problems.length > 0 ? [counted(problems.length, "error")] : [],
     ];
     await out.data(
-      `${out.isJson ? JSON.stringify({ topicCount, partitionCount, recordCount, lag, failures, problems }) : parts.join(", ")}\n`,
+      `${out.isJson ? JSON.stringify({ topicCount, partitionCount, recordCount, lag, failures, problems, gaps }) : parts.join(", ")}\n`,
     );
   };
 }

@@ -138,7 +138,7 @@ test("mirror continues after a lost response, and after retention has passed it"
   expect(await round()).toMatchObject({ lag: 0, failures: [] });
   await source.write("cd");
   await source.admin.deleteRecords([{ ...ORDERS, offset: 4 }]);
-  expect((await round()).notes).toEqual([expect.stringContaining("orders-0 (offsets 2 to 3)")]);
+  expect((await round()).gaps).toEqual([expect.stringContaining('offsets 2 to 3 of "orders-0"')]);
   await source.write("e");
   expect((await mirrorOf(source, target)()).notes).toEqual([expect.stringContaining("without a comparison")]);
   expect(await target.read()).toBe("1b 4e");
@@ -265,6 +265,20 @@ test("mirror --once fails if the target has deleted offsets of the source, unles
   expect(await afterPurge(2)).toMatchObject({ code: 1, error: expect.stringContaining('lacks the offsets 1 to 1 of "orders-0"') });
   await source.admin.alterConfigs([{ resource: RESOURCE, changes: [{ name: "retention.ms", operation: "set", value: "-1" }] }]);
   expect((await mirrorOf(source, target)()).problems).toEqual([expect.stringContaining("offsets 0 to 1")]);
+});
+
+test("mirror --once finishes the copy, but fails, if the source has deleted records before they were copied", async () => {
+  await using source = await start(1);
+  await using target = await start();
+  await source.write("a");
+  await mirrorOf(source, target)();
+  await source.write("bc");
+  await source.admin.deleteRecords([{ ...ORDERS, offset: 2 }]);
+  const { code, out, error } = await once(source.options, target.options, "--json");
+  expect([code, await target.read()]).toEqual([1, "0a 2c"]);
+  expect(error).toContain("has reached the end, but lacks");
+  expect(JSON.parse(out)).toMatchObject({ lag: 0, gaps: [expect.stringContaining('offsets 1 to 1 of "orders-0"')] });
+  expect(await once(source.options, target.options)).toMatchObject({ code: 0 });
 });
 
 test("mirror --once fails if members in the target block offsets, or if there is no topic", async () => {

@@ -37,6 +37,8 @@ export interface MirrorStatus {
   /** One sentence for each stopped partition. */
   readonly failures: readonly string[];
   readonly problems: readonly string[];
+  /** One sentence for each range of offsets that the source has deleted before it was copied. Only the round that skips it can see it. */
+  readonly gaps: readonly string[];
   readonly notes: readonly string[];
 }
 
@@ -125,6 +127,7 @@ export class Mirror {
       isCaughtUp: isCaughtUp && round.problems.size === 0,
       failures: copies.flatMap(({ failure }) => failure ?? []),
       problems: [...round.problems],
+      gaps: round.gaps,
       notes: round.notes.sentences,
     };
   }
@@ -133,7 +136,8 @@ export class Mirror {
     const notes = new Notes();
     const sessionOf = (cluster: Cluster) =>
       openSession(this.#io, cluster, new Work({ signal: new AbortController().signal, onProgress() {} }), notes);
-    return { source: sessionOf(this.#clusters[0]), target: sessionOf(this.#clusters[1]), problems: new Set(), notes, recordCount: 0 };
+    const [source, target] = this.#clusters;
+    return { source: sessionOf(source), target: sessionOf(target), problems: new Set(), gaps: [], notes, recordCount: 0 };
   }
 
   async #findTopics(round: Round): Promise<void> {

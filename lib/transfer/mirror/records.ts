@@ -122,7 +122,7 @@ async function store(round: Round, copy: Copy, row: Fetched): Promise<boolean | 
   const hasBatch = !isEmpty && startOffset < copy.stableEnd;
   const part = converted(copy, row, hasBatch ? Math.min(startOffset, baseOffsetOf(bytes)) : startOffset, copy.stableEnd);
   if (from > 0 && from < copy.start) {
-    round.notes.add("The source deleted records before they were copied", [`${nameOf(copy)} (offsets ${from} to ${copy.start - 1})`]);
+    round.gaps.push(`The source deleted the offsets ${from} to ${copy.start - 1} of "${nameOf(copy)}" before they were copied`);
   }
   const fetched = { startOffset, endOffset: part.endOffset, chunksFrom: () => [joined(part.chunks)] };
   // Only a new copy takes over the log start, so that the mirror never deletes records.

@@ -45,6 +45,8 @@ export interface Round {
   readonly target: Session;
   /** Errors after which the next round tries again. */
   readonly problems: Set<string>;
+  /** One sentence for each range of offsets that this round has skipped. */
+  readonly gaps: string[];
   readonly notes: Notes;
   recordCount: number;
 }

@@ -72,5 +72,6 @@ export function aclProblem(acl: Readonly<Record<keyof Acl, string>>): string | n
   if (acl.resourceType === "cluster" && acl.resourceName !== CLUSTER_RESOURCE) {
     return invalid(`the name of the cluster resource must be "${CLUSTER_RESOURCE}"`);
   }
+  if (acl.host.includes("/")) return invalid(`the host "${acl.host}" is a subnet, which would never match. Name each address`);
   return /:/.test(acl.principal) ? null : invalid(`the principal must have a type, as in "User:${acl.principal}"`);
 }

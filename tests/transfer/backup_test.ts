@@ -55,7 +55,12 @@ test("a secured node is restored into a cluster, with offsets, transactions, gro
   await using limited = openCluster(io, { ...source, sasl: login("alice") });
   await admin.createAcls([{ ...acl, operation: "describe-configs" }]);
   const partial = await createBackup(task(newDirectory()), limited, ALL);
-  expect(partial).toMatchObject({ topicCount: 1, userCount: 0, notes: expect.arrayContaining([expect.stringContaining("has no users")]) });
+  expect(partial).toMatchObject({
+    topicCount: 1,
+    userCount: 0,
+    isComplete: false,
+    notes: expect.arrayContaining([expect.stringContaining("has no users")]),
+  });
   await expect(restoreBackup(task(directory), limited, ALL)).rejects.toThrow("CLUSTER_AUTHORIZATION_FAILED");
   const request = { topic: "orders", partition: 1, offset: 0, records: new Uint8Array(0), logStartOffset: 0, timeoutMs: 1000 };
   expect(errorName((await limited.call("any", ImportRecords, request, { deadline: soon() })).errorCode)).toBe(
@@ -84,7 +89,8 @@ test("a secured node is restored into a cluster, with offsets, transactions, gro
   expect([...controller.image.configs("group", "early")]).toEqual([["consumer.session.timeout.ms", "50000"]]);
   await using again = await startBroker({ users: { admin: users.admin } });
   await using fresh = openCluster(io, { ...at(again), sasl: login("admin") });
-  expect((await restoreBackup(task(directory), fresh, ALL)).notes.at(-1)).toContain("Did not restore 1 ACLs");
+  const open = await restoreBackup(task(directory), fresh, ALL);
+  expect([open.isComplete, open.notes.at(-1)]).toEqual([false, expect.stringContaining("Did not restore 1 ACLs")]);
   await using _loggedIn = await Admin.connect({ ...at(again), sasl: login("alice") });
 });
 

@@ -322,25 +322,27 @@ test("backup takes neither a URL nor an action for a directory", async () => {
   expect(["s3:", "list", "ls"].filter((name) => existsSync(name))).toEqual([]);
 });
 
-test("a restore names and skips the quotas, ACLs and settings that only Apache Kafka has", async () => {
+test("a restore names and skips the quotas, ACLs and settings that only Apache Kafka has, and then fails", async () => {
   await using old = await startBroker();
   const directory = newDirectory();
   await cli(old, "backup", directory);
   const acl = { principal: "User:alice", host: "*", permission: "allow", resourceType: "topic", resourceName: "a", patternType: "literal" };
+  const denial = { ...acl, operation: "read", permission: "deny", host: "10.0.0.1" };
   await editBackup(directory, {
     settings: { "vendor.tier": "7", "metrics.topics.max": "7" },
     quotas: [
       { entity: { ip: "10.0.0.1" }, values: { connection_creation_rate: 5 } },
       { entity: { user: "alice" }, values: { producer_byte_rate: 9, vendor_rate: 1 } },
     ],
-    acls: [{ ...acl, operation: "unknown" }, { ...acl, operation: "read" }],
+    acls: [{ ...acl, operation: "unknown" }, { ...acl, operation: "read" }, { ...denial, host: "10.0.0.0/8" }, denial],
   });
   const secured = { "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS" };
   await using target = await startBroker({ settings: secured });
   const { code, out } = await cli(target, "restore", directory);
-  expect(code).toBe(0);
+  expect(code).toBe(1);
+  expect(out).toMatch(/MORE access.*: deny User:alice read topic\/a from 10.0.0.0\/8$/m);
   for (const name of ["vendor.tier=7", "10.0.0.1", "vendor_rate", "User:alice unknown"]) expect(out).toContain(name);
-  expect(await withAdmin(target, (admin) => admin.listAcls())).toMatchObject([{ operation: "read" }]);
+  expect(await withAdmin(target, (admin) => admin.listAcls())).toMatchObject([denial, { operation: "read", permission: "allow" }]);
   expect(await withAdmin(target, (admin) => admin.listQuotas())).toEqual([{
     entity: { user: "alice" },
     values: { producer_byte_rate: 9 },

@@ -1,6 +1,6 @@
 /** `barnabas backup` copies a running cluster to a directory. `barnabas restore` copies it into another cluster. */
 import {
-  type BackupSummary,
+  type BackupResult,
   type BackupTask,
   createBackup,
   KEEP_DEFAULT,
@@ -19,7 +19,7 @@ import { Progress } from "../framework/progress.ts";
 import { counted, sizeText, timeText } from "../framework/values.ts";
 import { deleteBackup, listBackups } from "./directory.ts";
 
-const JSON_FIELDS = "number, createdAtMs, scope, topicCount, recordCount, bytes, groupCount, userCount, notes";
+const JSON_FIELDS = "number, createdAtMs, scope, topicCount, recordCount, bytes, groupCount, userCount, notes, isComplete";
 const DIRECTORY = { directory: { label: "DIRECTORY", help: "directory of the backups", completes: "directory" } } as const;
 const TOPIC = { type: "list", value: "TOPIC", help: "only this topic and its group offsets", completes: "topic" } as const;
 const NUMBER = { type: "integer", value: "N", min: 1, help: "number of the backup; default the latest" } as const;
@@ -32,7 +32,7 @@ export const backupCommand = command({
   summary: "copy a running cluster to a directory; list and delete backups",
   details: `Copies topics with their committed records, settings, users, ACLs, quotas and group offsets. A further backup in the same
 directory copies only new records, except for compacted topics. Only "delete" removes the last copy of a topic.
-The directory contains secrets. See docs/backup.md.`,
+Exit code 1 also if a permission was missing for a part. The directory contains secrets. See docs/backup.md.`,
   connects: true,
   isDestructive: true,
   json: JSON_FIELDS,
@@ -87,7 +87,7 @@ export const restoreCommand = command({
   summary: "restore a backup into a cluster",
   details: `Records keep their offsets, so consumers continue where they were. Checks the backup and the cluster before the first
 change, and overwrites nothing. Asks first if retention would delete restored records. After an interruption, run it
-again. See docs/backup.md.`,
+again. Skips what the cluster does not accept, and then exits with 1. See docs/backup.md.`,
   connects: true,
   isDestructive: true,
   json: JSON_FIELDS,
@@ -128,7 +128,7 @@ function explained(error: unknown): never {
 }
 
 /** Runs a task with a progress line, and prints its result. Ctrl-C may end the process at any point. */
-async function runTask(context: Context, directory: string, verb: string, run: (task: BackupTask) => Promise<BackupSummary>) {
+async function runTask(context: Context, directory: string, verb: string, run: (task: BackupTask) => Promise<BackupResult>) {
   const { io, host, out, common } = context;
   let shown = null as { readonly line: Progress; readonly last: TransferProgress } | null;
   const onProgress = (now: TransferProgress): void => {
@@ -146,4 +146,7 @@ async function runTask(context: Context, directory: string, verb: string, run: (
   const content = [counted(topicCount, "topic"), counted(recordCount, "record"), counted(groupCount, "group"), counted(userCount, "user")];
   const lines = [`${verb} backup ${number} of ${timeText(createdAtMs)}: ${content.join(", ")}, ${sizeText(bytes)}`, ...notes];
   await out.result(summary, () => lines.map((line) => `${visible(line)}\n`).join(""));
+  if (!summary.isComplete) {
+    throw new CommandFailed("The result is incomplete: the notes above name the missing parts. All other parts were copied");
+  }
 }

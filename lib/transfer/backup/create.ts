@@ -10,7 +10,7 @@ import { sumOf, TransferFailed, valueOf } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
 import { lastCopiesOf, latestCopies } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";
-import { type BackupSummary, type ClusterBackup, type Manifest, NO_CLUSTER_PARTS, summaryOf, type TopicBackup } from "./manifest.ts";
+import { type BackupResult, type ClusterBackup, type Manifest, NO_CLUSTER_PARTS, summaryOf, type TopicBackup } from "./manifest.ts";
 import { type CopiedPartition, copyPartition, type Range, rangesOf, type Run } from "./partition.ts";
 
 export interface BackupOptions {
@@ -34,7 +34,7 @@ interface Plan {
 }
 
 /** Adds a backup to the directory. @throws {TransferFailed} @throws {KafkaError} @throws {IoFailed} */
-export async function createBackup(task: BackupTask, cluster: Cluster, options: BackupOptions): Promise<BackupSummary> {
+export async function createBackup(task: BackupTask, cluster: Cluster, options: BackupOptions): Promise<BackupResult> {
   const { io } = task;
   const directory = new BackupDirectory(io, task.directory);
   const lock = await directory.lock();
@@ -60,7 +60,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
         session.notes.add(`Kept backup ${old.number}, which has the last copy of`, lastCopiesOf(old, remaining.slice(0, at)));
       }
     }
-    return { ...summaryOf(manifest), notes: session.notes.sentences };
+    return { ...summaryOf(manifest), notes: session.notes.sentences, isComplete: session.notes.isComplete };
   } finally {
     lock.release();
   }
@@ -166,8 +166,9 @@ async function readClusterParts(session: Session): Promise<ClusterBackup> {
   const part = <T>(name: string, read: Promise<readonly T[]>): Promise<readonly T[]> =>
     read.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;
-      if (error.error === "CLUSTER_AUTHORIZATION_FAILED") notes.say(`The backup has no ${name}: its user was not allowed to read them`);
-      else if (error.error === "UNSUPPORTED_VERSION") notes.say(`The backup has no ${name}: the cluster could not export them`);
+      if (error.error === "CLUSTER_AUTHORIZATION_FAILED") {
+        notes.leaveOut(`The backup has no ${name}: its user was not allowed to read them`);
+      } else if (error.error === "UNSUPPORTED_VERSION") notes.say(`The backup has no ${name}: the cluster could not export them`);
       else if (error.error !== "SECURITY_DISABLED") throw error;
       return [];
     });

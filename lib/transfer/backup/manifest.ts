@@ -72,6 +72,12 @@ export interface BackupSummary {
   readonly notes: readonly string[];
 }
 
+/** The result of a backup, a verification or a restore that has run to its end. */
+export interface BackupResult extends BackupSummary {
+  /** False if a part was left out. The notes name it. */
+  readonly isComplete: boolean;
+}
+
 export const filesOf = (topics: readonly TopicBackup[]): readonly RecordFile[] =>
   topics.flatMap(({ partitions }) => partitions.flatMap(({ files }) => files));
 

@@ -26,7 +26,7 @@ import { nameOf, type Settings, sumOf, TransferFailed, valueOf } from "../copy/t
 import { Work } from "../copy/work.ts";
 import { latestState, selected } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";
-import { type BackupSummary, filesOf, type Manifest, summaryOf, type TopicBackup } from "./manifest.ts";
+import { type BackupResult, filesOf, type Manifest, summaryOf, type TopicBackup } from "./manifest.ts";
 
 export interface RestoreOptions {
   /** Number of the backup. Null for the latest state of each topic. */
@@ -55,7 +55,7 @@ interface Plan {
 }
 
 /** Reads all files that a restore would use. @param number see `RestoreOptions`. @throws {TransferFailed} if one is damaged. */
-export async function verifyBackup(task: BackupTask, number: number | null): Promise<BackupSummary> {
+export async function verifyBackup(task: BackupTask, number: number | null): Promise<BackupResult> {
   const directory = new BackupDirectory(task.io, task.directory);
   const manifest = await chosenBackup(directory, number, []);
   const work = new Work(task);
@@ -64,11 +64,11 @@ export async function verifyBackup(task: BackupTask, number: number | null): Pro
   await work.map(files, async (file) => {
     for await (const chunk of directory.read(file)) count(work, chunk);
   });
-  return summaryOf(manifest);
+  return { ...summaryOf(manifest), isComplete: true };
 }
 
 /** Checks the cluster and the backup, and then restores it. @throws {TransferFailed} @throws {KafkaError} @throws {IoFailed} */
-export async function restoreBackup(task: BackupTask, cluster: Cluster, options: RestoreOptions): Promise<BackupSummary> {
+export async function restoreBackup(task: BackupTask, cluster: Cluster, options: RestoreOptions): Promise<BackupResult> {
   const directory = new BackupDirectory(task.io, task.directory);
   const manifest = await chosenBackup(directory, options.number, options.topics);
   const session = openSession(task.io, cluster, new Work(task));
@@ -97,7 +97,7 @@ export async function restoreBackup(task: BackupTask, cluster: Cluster, options:
   const failures = (await work.map(manifest.groups, (group) => commitOffsets(session, group).then(() => [], messageOf))).flat();
   await addAccess(session, access);
   if (failures.length > 0) throw new TransferFailed(withNames("Restored all but some group offsets. Run the restore again", failures));
-  return { ...summaryOf(manifest), notes: notes.sentences };
+  return { ...summaryOf(manifest), notes: notes.sentences, isComplete: notes.isComplete };
 }
 
 function messageOf(error: unknown): readonly string[] {
@@ -210,7 +210,8 @@ async function addOtherSettings(session: Session, { cluster, groups }: Manifest,
     const isHarmful = ([name, value]: readonly [string, string]) =>
       hasOtherTopics && lossOfSettings(asMap(current), asMap({ ...current, [name]: value })) !== null;
     const all = Object.entries(cluster.settings);
-    notes.add("Left out settings of the cluster that would delete records of other topics", all.filter(isHarmful).map(([name]) => name));
+    const harmful = all.filter(isHarmful).map(([name]) => name);
+    notes.leaveOut("Left out settings of the cluster that would delete records of other topics", harmful);
     await addSettings(session, { type: "broker" }, shared, Object.fromEntries(all.filter((one) => !isHarmful(one))), validateOnly);
   }
   await work.map(groups.filter(({ settings }) => Object.keys(settings).length > 0), async ({ groupId, settings }) => {

@@ -41,13 +41,17 @@ function importUsers({ cluster, requests }: Session, credentials: AccessCopy["cr
 /** Returns what the cluster lacks and accepts, and adds notes about the rest. Changes nothing. */
 export async function planAccess(session: Session, { credentials, quotas, acls }: AccessCopy): Promise<AccessCopy> {
   const { notes } = session;
-  const invalid = acls.filter((acl) => aclProblem(acl) !== null);
-  const textOf = (acl: Acl) => `${acl.permission} ${acl.principal} ${acl.operation} ${acl.resourceType}/${acl.resourceName}`;
-  notes.add("Left out ACLs that the target does not accept", invalid.map(textOf));
+  for (const acl of acls.filter((acl) => aclProblem(acl) !== null)) {
+    const risk = acl.permission === "allow" ? "" : ". Clients may have MORE access than in the source, until you replace these denials";
+    const text = `${acl.permission} ${acl.principal} ${acl.operation} ${acl.resourceType}/${acl.resourceName} from ${acl.host}`;
+    notes.leaveOut(`Left out ACLs that the target does not accept${risk}`, [text]);
+  }
+  const accepted = acls.filter((acl) => aclProblem(acl) === null);
   return {
     credentials: await planUsers(session, credentials),
     quotas: await planQuotas(session, quotas),
-    acls: acls.filter((acl) => aclProblem(acl) === null),
+    // Denials come first, so that an interrupted restore allows no more than the source.
+    acls: ["deny", "allow"].flatMap((wanted) => accepted.filter(({ permission }) => permission === wanted)),
   };
 }
 
@@ -72,7 +76,7 @@ async function planQuotas({ admin, requests, work, notes }: Session, quotas: rea
       return [];
     }
     const refused = await refusedOf(limits, (part) => alterQuotas(requests, entity, Object.fromEntries(part), true));
-    notes.add("Left out quotas that the target does not accept", refused.map(([name]) => `${name} of ${keyOf(entity)}`));
+    notes.leaveOut("Left out quotas that the target does not accept", refused.map(([name]) => `${name} of ${keyOf(entity)}`));
     const accepted = limits.filter((limit) => !refused.includes(limit));
     return accepted.length === 0 ? [] : [{ entity, values: Object.fromEntries(accepted) }];
   });
@@ -90,6 +94,8 @@ export async function addAccess(session: Session, { credentials, quotas, acls }:
   await work.map(quotas, ({ entity, values }) => admin.alterQuotas(entity, values));
   await work.inRequests(acls, (part) => admin.createAcls(part)).catch((error: unknown) => {
     if (!(error instanceof KafkaError) || error.error !== "SECURITY_DISABLED") throw error;
-    notes.say(`Did not restore ${acls.length} ACLs, because this cluster does not use ACLs. Every client can read the restored records`);
+    notes.leaveOut(
+      `Did not restore ${acls.length} ACLs, because this cluster does not use ACLs. Every client can read the restored records`,
+    );
   });
 }

@@ -23,6 +23,7 @@ export function openSession(io: Io, cluster: Cluster, work: Work, notes = new No
 export class Notes {
   /** Names of topics, partitions or groups, by the sentence that applies to them. */
   readonly #names = new Map<string, Set<string>>();
+  #isComplete = true;
 
   /** Adds a sentence that stands alone. */
   say(text: string): void {
@@ -32,6 +33,18 @@ export class Notes {
   /** Adds names to the list at the end of a sentence. Without names, does nothing. */
   add(text: string, names: readonly string[]): void {
     for (const name of names) this.#names.set(text, (this.#names.get(text) ?? new Set<string>()).add(name));
+  }
+
+  /** Like `add`, for parts that the user has asked for and does not get. Without `names`, like `say`. */
+  leaveOut(text: string, names?: readonly string[]): void {
+    if (names === undefined) this.say(text);
+    else this.add(text, names);
+    this.#isComplete &&= names?.length === 0;
+  }
+
+  /** Whether nothing was left out. */
+  get isComplete(): boolean {
+    return this.#isComplete;
   }
 
   get sentences(): readonly string[] {

@@ -69,5 +69,5 @@ export async function addSettings(
   const kept = changes.filter(({ name, value }) => existing.has(name) && existing.get(name) !== value);
   const title = resource.name ?? "the cluster";
   session.notes.add(`Kept the values that ${title} already has`, kept.map(({ name }) => name));
-  session.notes.add(`Left out settings of ${title} that the target does not accept`, refused.map(textOf));
+  session.notes.leaveOut(`Left out settings of ${title} that the target does not accept`, refused.map(textOf));
 }

@@ -112,6 +112,8 @@ export async function changeTopic(session: Session, name: string, changes: reado
     const why = `the target does not accept "${textOf(essential)}", and would keep other records than the source`;
     throw new TransferFailed(`Cannot copy "${name}": ${why}. Change this setting in the source, or leave the topic out`);
   }
-  for (const change of refused) session.notes.add(`Left out the setting "${textOf(change)}", which the target does not accept`, [name]);
+  for (const text of refused.map(textOf)) {
+    session.notes.leaveOut(`Left out the setting "${text}", which the target does not accept`, [name]);
+  }
   return refused;
 }

@@ -6,7 +6,7 @@ import { z } from "@hono/zod-openapi";
 import type { Caller } from "../../../broker/mod.ts";
 import {
   BackupDirectory,
-  type BackupSummary,
+  type BackupResult,
   type BackupTask,
   createBackup,
   KEEP_DEFAULT,
@@ -213,10 +213,11 @@ class Jobs {
       Object.assign(job, now);
     };
     const task: BackupTask = { io, directory: `${settings.backupDir}/${name}`, signal, onProgress };
-    this.#ended = this.#run(task, request, caller).then((result) => {
+    this.#ended = this.#run(task, request, caller).then(({ isComplete, ...result }) => {
+      if (!isComplete) throw new TransferFailed(`It has run to its end, but is incomplete. ${result.notes.join(". ")}`);
       Object.assign(job, { state: "done", result });
       log("info", "A backup job is done", { action, name, number: result.number, notes: result.notes });
-    }, (error: Error) => {
+    }).catch((error: Error) => {
       stopIfBroken(io, error);
       Object.assign(job, signal.aborted ? { state: "cancelled" } : { state: "failed", error: error.message });
       if (!signal.aborted) log("warn", "A backup job has failed", { action, name, cause: error.message });
@@ -228,7 +229,7 @@ class Jobs {
     return this.#ended;
   }
 
-  #run(task: BackupTask, request: z.output<typeof NewJob>, caller: Caller): Promise<BackupSummary> {
+  #run(task: BackupTask, request: z.output<typeof NewJob>, caller: Caller): Promise<BackupResult> {
     const { action, topics = [], keep = KEEP_DEFAULT, full = false, number = null, replicationFactor = null } = request;
     if (action === "verify") return verifyBackup(task, number);
     const cluster = localCluster(this.#context.services, this.#context.readiness, caller, task.signal);

@@ -1,7 +1,7 @@
 /** Entry point of `transfer`: backups, restores and mirrors (decisions 61, 66 and 72). Loaded on first use. */
 export { lastCopiesOf } from "./backup/catalog.ts";
 export { createBackup } from "./backup/create.ts";
-export { BackupDirectory, type BackupTask } from "./backup/directory.ts";
+export { BackupDirectory, type BackupTask, DamagedFile } from "./backup/directory.ts";
 export { type BackupResult, type BackupSummary, KEEP_DEFAULT, type Manifest, summaryOf } from "./backup/manifest.ts";
 export { restoreBackup, type RestoreOptions, verifyBackup } from "./backup/restore.ts";
 export { exportPartition } from "./copy/export.ts";

@@ -1,6 +1,6 @@
 /** Each test has a case in which a backup, a restore or a mirror could lose records and report success. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { openCluster } from "../../lib/client/mod.ts";
 import { nextTurn } from "../../lib/io/mod.ts";
 import { crc32c } from "../../lib/protocol/mod.ts";
@@ -217,6 +217,30 @@ test("other files in a directory stop no further backup, and a damaged manifest 
   const listed = await cli(broker, "backup", "list", directory, "--json");
   expect(listed).toMatchObject(failure('backup-2.json" is damaged'));
   expect(JSON.parse(listed.out)).toMatchObject([{ number: 1 }]);
+});
+
+test("backups continue beside a damaged manifest, and keep its files until backup delete", async () => {
+  await using broker = await startBroker({ topics: ["orders"] });
+  const directory = newDirectory();
+  const backUp = () => cli(broker, "backup", directory, "--keep", "1", "--full");
+  const files = () => readdirSync(`${directory}/records`).sort();
+  await write(broker, "ab");
+  await backUp();
+  writeFileSync(`${directory}/backup-1.json`, "{");
+  const removal = ["backup", "delete", directory, "--number", "1"];
+  await backUp();
+  expect(await backUp()).toMatchObject({ ...OK, out: expect.stringContaining(removal.join(" ")) });
+  expect(files()).toEqual(["1-1.log", "3-1.log"]);
+  expect(await cli(broker, "backup", "list", directory)).toMatchObject(failure(removal.join(" ")));
+  expect(await cli(broker, "backup", directory, "--verify")).toMatchObject({ ...OK, out: expect.stringContaining("is damaged") });
+  expect(await cli(broker, ...removal)).toMatchObject({ code: 64, error: expect.stringContaining("may be the only copy") });
+  expect(await cli(broker, ...removal, "--yes")).toMatchObject({ code: 0 });
+  expect(files()).toEqual(["3-1.log"]);
+
+  // A restore must not fall back to an older copy of a topic.
+  for (let count = 0; count < 2; count++) await cli(broker, "backup", directory, "--topic", "orders");
+  writeFileSync(`${directory}/backup-4.json`, "");
+  expect(await cli(broker, "backup", directory, "--verify")).toMatchObject(failure('backup-4.json" is damaged. Choose another'));
 });
 
 test("a backup names the records that an open transaction holds back", async () => {

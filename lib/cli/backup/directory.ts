@@ -1,9 +1,9 @@
 /** `barnabas backup list` and `barnabas backup delete`. They need no cluster. */
 import { IoFailed } from "../../io/mod.ts";
-import { BackupDirectory, lastCopiesOf, type Manifest, summaryOf, TransferFailed } from "../../transfer/mod.ts";
+import { BackupDirectory, DamagedFile, lastCopiesOf, type Manifest, summaryOf, TransferFailed } from "../../transfer/mod.ts";
 import { confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
-import { CommandFailed } from "../framework/exit.ts";
+import { CheckFailed } from "../framework/exit.ts";
 import { visible } from "../framework/output.ts";
 import { sizeText, timeText } from "../framework/values.ts";
 
@@ -40,7 +40,8 @@ export async function listBackups(context: Context, path: string): Promise<void>
     return [directory, number, timeText(createdAtMs), scope, topicCount, recordCount, sizeText(bytes), onlyCopies.join(", ")];
   });
   await out.result(rows, () => out.table(COLUMNS, cells));
-  if (problems.length > 0) throw new CommandFailed(problems[0]!);
+  for (const problem of problems) out.error(problem);
+  if (problems.length > 0) throw new CheckFailed();
 }
 
 async function rowsOf({ io }: Context, directory: string, problems: string[]) {
@@ -51,7 +52,7 @@ async function rowsOf({ io }: Context, directory: string, problems: string[]) {
       all.push(await files.manifest(number));
     } catch (error) {
       if (!(error instanceof TransferFailed)) throw error;
-      problems.push(error.message);
+      problems.push(error instanceof DamagedFile ? files.damageOf(number) : error.message);
     }
   }
   return all.map((manifest) => {
@@ -63,18 +64,25 @@ async function rowsOf({ io }: Context, directory: string, problems: string[]) {
 /** Deletes one backup, after a confirmation that names the last copies in it. */
 export async function deleteBackup(context: Context, path: string, number: number): Promise<void> {
   const directory = new BackupDirectory(context.io, path);
-  await directory.manifest(number);
+  // Fails for a wrong path, before the lock creates a directory there.
+  if (!(await directory.numbers()).includes(number)) await directory.manifest(number);
   // With the lock, no backup prunes the other copies while the question is open.
   const lock = await directory.lock();
   try {
-    const manifest = await directory.manifest(number);
-    const lost = lastCopiesOf(manifest, (await directory.manifests()).filter((other) => other.number !== number));
-    const loss = lost.length > 0 ? `the only copy of ${lost.join(", ")}` : "the records that only this backup has";
-    const question = `Delete backup ${number} of ${timeText(manifest.createdAtMs)}, and with it ${loss}`;
-    await confirm(context, question, () => `Backups of cluster ${manifest.clusterId} in "${path}"`);
+    const { manifests, damaged } = await directory.catalog();
+    const manifest = damaged.includes(number) ? null : await directory.manifest(number);
+    const question = manifest === null
+      ? `Delete the damaged backup ${number}, and with it records that may be the only copy of a topic`
+      : `Delete backup ${number} of ${timeText(manifest.createdAtMs)}, and with it ${lossOf(manifest, manifests)}`;
+    await confirm(context, question, () => `Backups of cluster ${manifests[0]?.clusterId ?? "unknown"} in "${path}"`);
     await directory.remove([number]);
-    await context.out.result(summaryOf(manifest), () => `Deleted backup ${number}\n`);
+    await context.out.result(manifest === null ? { number } : summaryOf(manifest), () => `Deleted backup ${number}\n`);
   } finally {
     lock.release();
   }
+}
+
+function lossOf(manifest: Manifest, all: readonly Manifest[]): string {
+  const lost = lastCopiesOf(manifest, all.filter(({ number }) => number !== manifest.number));
+  return lost.length > 0 ? `the only copy of ${lost.join(", ")}` : "the records that only this backup has";
 }

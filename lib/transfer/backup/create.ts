@@ -40,7 +40,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
   const lock = await directory.lock();
   try {
     const session = openSession(io, cluster, new Work(task));
-    const earlier = await directory.manifests();
+    const { manifests: earlier, damaged } = await directory.catalog();
     const deadline = session.requests.deadline("find the cluster");
     const clusterId = await cluster.retry(deadline, () => cluster.clusterId(deadline));
     if (earlier.some((manifest) => manifest.clusterId !== clusterId)) {
@@ -48,7 +48,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
     }
     // Removes the files of an interrupted backup.
     await directory.remove([]);
-    const [number, createdAtMs] = [(earlier[0]?.number ?? 0) + 1, io.clock.wall()];
+    const [number, createdAtMs] = [Math.max(earlier[0]?.number ?? 0, damaged[0] ?? 0) + 1, io.clock.wall()];
     const content = await copyCluster({ ...session, directory, number, isFull: options.isFull }, options.topics, earlier);
     const scope = options.topics.length === 0 ? "cluster" : "topics";
     const manifest: Manifest = { number, clusterId, createdAtMs, scope, ...content, notes: session.notes.sentences };
@@ -60,6 +60,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
         session.notes.add(`Kept backup ${old.number}, which has the last copy of`, lastCopiesOf(old, remaining.slice(0, at)));
       }
     }
+    for (const old of damaged) session.notes.say(directory.damageOf(old));
     return { ...summaryOf(manifest), notes: session.notes.sentences, isComplete: session.notes.isComplete };
   } finally {
     lock.release();

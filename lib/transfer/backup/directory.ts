@@ -15,6 +15,7 @@ const DISK_MS = 120_000;
 const FILE_BYTES = 64 * 1024 * 1024;
 const READ_BYTES = 2 * 1024 * 1024;
 const MANIFEST = /^backup-([1-9]\d{0,8})\.json$/;
+/** Begins with the number of the backup that has written the file. Only this backup and later ones use it. */
 const RECORD_FILE = /^\d+-\d+\.log$/;
 const UNWRITABLE = ["EACCES", "EPERM", "EROFS", "EINVAL"];
 const TEMPORARY = "manifest.tmp";
@@ -25,6 +26,13 @@ const REMOTE = /^[\w.@+-]{2,}:(?!(?<=\d:)\d\d)/;
 export interface BackupTask extends Task {
   readonly io: Io;
   readonly directory: string;
+}
+
+/** The backups of a directory, the latest first. */
+export interface Catalog {
+  readonly manifests: readonly Manifest[];
+  /** Numbers of the backups whose manifests are damaged. */
+  readonly damaged: readonly number[];
 }
 
 export class DamagedFile extends TransferFailed {}
@@ -69,11 +77,26 @@ export class BackupDirectory {
     return (await this.#list("")).flatMap((name) => MANIFEST.exec(name)?.[1] ?? []).map(Number).sort((a, b) => b - a);
   }
 
-  /** Reads all manifests, the latest first. @throws {TransferFailed} if one is damaged. */
-  async manifests(): Promise<readonly Manifest[]> {
-    const all: Manifest[] = [];
-    for (const number of await this.numbers()) all.push(await this.#manifest(number));
-    return all;
+  /** Reads all manifests. @throws {TransferFailed} if one has a newer format. */
+  async catalog(): Promise<Catalog> {
+    const [manifests, damaged]: [Manifest[], number[]] = [[], []];
+    for (const number of await this.numbers()) {
+      const manifest = await this.#manifest(number);
+      if (manifest === null) damaged.push(number);
+      else manifests.push(manifest);
+    }
+    return { manifests, damaged };
+  }
+
+  /** Returns a sentence that names a damaged manifest, and the command that removes it. */
+  damageOf(number: number): string {
+    const command = `barnabas backup delete ${this.path} --number ${number}`;
+    return `"${this.path}/backup-${number}.json" is damaged. All files that it may need stay until you run "${command}"`;
+  }
+
+  /** Returns the error for a caller that needs a damaged manifest. */
+  unusable(number: number): DamagedFile {
+    return new DamagedFile(`"${this.path}/backup-${number}.json" is damaged. Choose another backup by its number, or take a new one`);
   }
 
   /** Reads a manifest. @param wanted null for the latest. @throws {TransferFailed} if it is missing or damaged. */
@@ -84,13 +107,19 @@ export class BackupDirectory {
     if (!numbers.includes(number)) {
       throw new TransferFailed(`"${this.path}" has no backup ${number}. It has: ${numbers.join(", ") || "none"}`);
     }
-    return await this.#manifest(number);
+    const manifest = await this.#manifest(number);
+    if (manifest === null) throw this.unusable(number);
+    return manifest;
   }
 
-  async #manifest(number: number): Promise<Manifest> {
+  /** Returns null if the manifest is damaged. */
+  async #manifest(number: number): Promise<Manifest | null> {
     const path = `${this.path}/backup-${number}.json`;
     const text = await this.#withFile(path, "read", async (file) => {
       return new TextDecoder().decode(await this.#read(file, 0, await file.size(this.#deadline)));
+    }).catch((error: unknown) => {
+      if (isBadSector(error)) return "";
+      throw error;
     });
     const { format, crc, backup } = parsed(text);
     if (format !== undefined && format > FORMAT) {
@@ -99,8 +128,7 @@ export class BackupDirectory {
     const isIntact = backup?.number === number && crc === crcOf(backup);
     const manifest = !isIntact ? null : format === 1 ? upgraded(backup as unknown as FirstManifest) : backup;
     // The names become paths, so they must not come from the file unchecked.
-    if (manifest !== null && filesOf(manifest.topics).every(({ name }) => RECORD_FILE.test(name))) return manifest;
-    throw new TransferFailed(`"${path}" is damaged. Restore another backup by its number, and use a new directory for further backups`);
+    return manifest !== null && filesOf(manifest.topics).every(({ name }) => RECORD_FILE.test(name)) ? manifest : null;
   }
 
   /** Completes a backup, or replaces its manifest. Its files must be synced. */
@@ -116,9 +144,9 @@ export class BackupDirectory {
     await disk.syncDirectory(this.path, this.#deadline);
   }
 
-  /** Reduces or removes old backups, but never the last copy of a topic. Returns the backups that remain. Needs the lock. */
+  /** Reduces or removes old backups, but never the last copy of a topic. Ignores damaged ones. Returns the backups that remain. Needs the lock. */
   async prune(keep: number): Promise<readonly Manifest[]> {
-    const before = await this.manifests();
+    const before = (await this.catalog()).manifests;
     const after = pruned(before, keep);
     checkPruning(before, after);
     for (const manifest of after) if (!before.includes(manifest)) await this.commit(manifest);
@@ -126,17 +154,18 @@ export class BackupDirectory {
     return after;
   }
 
-  /** Removes these backups, and all files that no other backup uses. Needs the lock. */
+  /** Removes these backups, and all files that no other backup can use. Needs the lock. */
   async remove(numbers: readonly number[]): Promise<void> {
     const { disk } = this.#io;
-    const used = new Set<string>();
-    for (const number of await this.numbers()) {
-      if (!numbers.includes(number)) { for (const { name } of filesOf((await this.#manifest(number)).topics)) used.add(name); }
-    }
+    const { manifests, damaged } = await this.catalog();
+    const staying = manifests.filter(({ number }) => !numbers.includes(number));
+    const used = new Set(staying.flatMap(({ topics }) => filesOf(topics).map(({ name }) => name)));
+    const lastDamaged = damaged.find((number) => !numbers.includes(number)) ?? 0;
     for (const number of numbers) await disk.removeFile(`${this.path}/backup-${number}.json`, this.#deadline);
     await disk.syncDirectory(this.path, this.#deadline);
     for (const name of await this.#list("/records")) {
-      if (RECORD_FILE.test(name) && !used.has(name)) await disk.removeFile(this.#pathOf(name), this.#deadline);
+      const isUnused = RECORD_FILE.test(name) && !used.has(name) && parseInt(name) > lastDamaged;
+      if (isUnused) await disk.removeFile(this.#pathOf(name), this.#deadline);
     }
   }
 
@@ -191,6 +220,8 @@ export class BackupDirectory {
         yield bytes.subarray(0, size);
       }
       if (crc !== stored.crc) throw damaged("has a wrong checksum");
+    } catch (error) {
+      throw isBadSector(error) ? damaged("cannot be read from the disk") : error;
     } finally {
       await file.close(this.#deadline);
     }
@@ -239,6 +270,7 @@ export class BackupDirectory {
   }
 }
 
+const isBadSector = (error: unknown): boolean => error instanceof IoFailed && error.code === "EIO";
 const crcOf = (backup: Manifest): number => crc32c(new TextEncoder().encode(JSON.stringify(backup)));
 
 function parsed(text: string): { readonly format?: number; readonly crc?: number; readonly backup?: Manifest } {

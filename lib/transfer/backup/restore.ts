@@ -107,10 +107,14 @@ function messageOf(error: unknown): readonly string[] {
 
 async function chosenBackup(directory: BackupDirectory, number: number | null, topics: readonly string[]): Promise<Manifest> {
   const named = await directory.manifest(number);
-  // A backup that is chosen by its number does not depend on the other manifests, which may be damaged.
-  const all = number === null ? await directory.manifests() : [];
-  const manifest = number === null ? latestState(all) : named;
-  return topics.length === 0 ? manifest : selected(manifest, topics, all);
+  // A backup that is chosen by its number does not depend on the other manifests.
+  const { manifests, damaged } = number === null ? await directory.catalog() : { manifests: [], damaged: [] };
+  const wholeNumber = manifests.find(({ scope }) => scope === "cluster")?.number ?? 0;
+  // A damaged backup after the latest whole one may have the latest copy of a topic.
+  if (damaged.some((one) => one > wholeNumber)) throw directory.unusable(damaged[0]!);
+  const manifest = number === null ? latestState(manifests) : named;
+  const chosen = topics.length === 0 ? manifest : selected(manifest, topics, manifests);
+  return { ...chosen, notes: [...chosen.notes, ...damaged.map((one) => directory.damageOf(one))] };
 }
 
 /** Reports the progress over some batches, and calls `visit` with the header of each one that has records. */

@@ -2,12 +2,12 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { openCluster } from "../../lib/client/mod.ts";
-import { nextTurn } from "../../lib/io/mod.ts";
+import { type Disk, IoFailed, nextTurn } from "../../lib/io/mod.ts";
 import { crc32c } from "../../lib/protocol/mod.ts";
-import { BackupDirectory, Mirror } from "../../lib/transfer/mod.ts";
+import { BackupDirectory, createBackup, Mirror } from "../../lib/transfer/mod.ts";
 import { Admin, Broker, type ClientOptions, Producer } from "../../mod.ts";
 import { io } from "../client/setup.ts";
-import { at, cli, directories, produce, SMALL, startBroker } from "./support.ts";
+import { ALL, at, cli, directories, produce, SMALL, startBroker, task } from "./support.ts";
 
 setDefaultTimeout(60_000);
 
@@ -241,6 +241,26 @@ test("backups continue beside a damaged manifest, and keep its files until backu
   for (let count = 0; count < 2; count++) await cli(broker, "backup", directory, "--topic", "orders");
   writeFileSync(`${directory}/backup-4.json`, "");
   expect(await cli(broker, "backup", directory, "--verify")).toMatchObject(failure('backup-4.json" is damaged. Choose another'));
+});
+
+test("a backup removes its files from a full disk, and continues after a bad sector", async () => {
+  await using broker = await startBroker({ topics: ["orders"] });
+  await using cluster = openCluster(io, at(broker));
+  const directory = newDirectory();
+  const backUpWith = (code: string, name: string) => {
+    const open: Disk["open"] = (path, ...rest) =>
+      path.endsWith(name) ? Promise.reject(new IoFailed("open", path, code)) : io.disk.open(path, ...rest);
+    const disk = new Proxy(io.disk, { get: (real, key) => key === "open" ? open : Reflect.get(real, key).bind(real) });
+    return createBackup({ ...task(directory), io: { ...io, disk } }, cluster, ALL);
+  };
+  await write(broker, "a");
+  await createBackup(task(directory), cluster, ALL);
+  await write(broker, "b");
+  await expect(backUpWith("ENOSPC", "manifest.tmp")).rejects.toThrow("the disk is full");
+  expect(readdirSync(`${directory}/records`)).toEqual(["1-1.log"]);
+  for (const name of ["/1-1.log", "backup-2.json"]) {
+    expect(await backUpWith("EIO", name)).toMatchObject({ recordCount: 2, notes: [expect.stringContaining("damaged")] });
+  }
 });
 
 test("a backup names the records that an open transaction holds back", async () => {

@@ -1,5 +1,6 @@
 /** Creates a backup of a running cluster. Apart from the users, it needs only Kafka's own APIs. */
 import { type Cluster, KafkaError, type TopicView } from "../../client/mod.ts";
+import { IoFailed } from "../../io/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import { exportUsers } from "../copy/access.ts";
 import { readGroups, withinRecords } from "../copy/groups.ts";
@@ -12,6 +13,8 @@ import { lastCopiesOf, latestCopies } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";
 import { type BackupResult, type ClusterBackup, type Manifest, NO_CLUSTER_PARTS, summaryOf, type TopicBackup } from "./manifest.ts";
 import { type CopiedPartition, copyPartition, type Range, rangesOf, type Run } from "./partition.ts";
+
+const DISK_FULL = ["ENOSPC", "EDQUOT"];
 
 export interface BackupOptions {
   /** Limits the backup to these topics and their group offsets. Empty for the whole cluster. */
@@ -62,6 +65,11 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
     }
     for (const old of damaged) session.notes.say(directory.damageOf(old));
     return { ...summaryOf(manifest), notes: session.notes.sentences, isComplete: session.notes.isComplete };
+  } catch (error) {
+    if (!(error instanceof IoFailed && DISK_FULL.includes(error.code))) throw error;
+    // A broker may use the same disk, so the space must not stay occupied until the next backup.
+    await directory.remove([]);
+    throw new TransferFailed(`Cannot back up to "${directory.path}": the disk is full. The earlier backups are intact. Free some space`);
   } finally {
     lock.release();
   }

@@ -204,9 +204,10 @@ export class BackupDirectory {
   async *read(stored: RecordFile): AsyncIterable<Uint8Array> {
     const path = this.#pathOf(stored.name);
     const damaged = (why: string) => new DamagedFile(`The backup is damaged: "${path}" ${why}. Take a new backup, or use another one`);
-    if (!await this.#has(stored)) throw damaged(`is missing or does not have ${stored.bytes} bytes`);
-    const file = await this.#io.disk.open(path, { mode: "read" }, this.#deadline);
+    let file: DiskFile | null = null;
     try {
+      if (!await this.#has(stored)) throw damaged(`is missing or does not have ${stored.bytes} bytes`);
+      file = await this.#io.disk.open(path, { mode: "read" }, this.#deadline);
       let crc = 0;
       for (let position = 0; position < stored.bytes;) {
         const left = stored.bytes - position;
@@ -223,7 +224,7 @@ export class BackupDirectory {
     } catch (error) {
       throw isBadSector(error) ? damaged("cannot be read from the disk") : error;
     } finally {
-      await file.close(this.#deadline);
+      await file?.close(this.#deadline);
     }
   }
 

@@ -331,7 +331,7 @@ test("mirror and restore continue inside a batch whose first records were delete
   expect(await copy()).toMatchObject([OK, OK, OK]);
 });
 
-test("mirror and restore refuse to continue a compacted topic whose tombstone has expired", async () => {
+test("mirror and restore continue a compacted topic, unless a tombstone has expired", async () => {
   const configs = { "cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "1" };
   await using source = await startBroker({ topics: [{ name: "orders", configs }], settings: { "log.retention.check.interval.ms": "10" } });
   await using mirrored = await startBroker();
@@ -342,6 +342,10 @@ test("mirror and restore refuse to continue a compacted topic whose tombstone ha
   await produce(source, "orders", ["a", "b"]);
   expect(await copy()).toMatchObject([OK, OK, OK]);
   await using producer = await Producer.connect({ ...at(source), lingerMs: 0 });
+  // Compaction removes the last copied record, so that only the keys can be compared.
+  while ((await read(source)).split(" ").includes("1b")) await producer.send({ ...ORDERS, key: "b", value: "new" });
+  await producer.send({ ...ORDERS, key: "d", value: "d" });
+  expect(await copy()).toMatchObject([OK, OK, { code: 0 }]);
   await producer.send({ ...ORDERS, key: "a", value: null });
   const keys = async () => (await cli(source, "consume", "orders", "--from", "earliest", "--format", "%k")).out;
   while ((await keys()).includes("a")) await producer.send({ ...ORDERS, key: "c", value: "c" });

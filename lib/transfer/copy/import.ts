@@ -30,6 +30,8 @@ export async function importedRange(requests: AdminContext, place: Place, origin
   const continuation = await continuationOf(tail, original);
   if (continuation === "continues") return range;
   const isOlderCopy = continuation === "unknown" && isCopyOf(tail, original.topicId);
+  // Compaction has removed the records to compare, but no offset is missing. The restore then compares the keys, as the mirror does.
+  if (isOlderCopy && original.isCompacted && tail.endOffset > original.log.startOffset) return range;
   const found = isOlderCopy ? "records of an earlier copy that the backup no longer has" : "other records";
   const advice = "If these are not needed, stop its producers, and delete the topic. Otherwise choose the other topics with --topic";
   throw new TransferFailed(`Cannot restore "${nameOf(place)}": it has ${found}, up to offset ${end}. ${advice}`);

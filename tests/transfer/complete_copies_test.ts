@@ -1,13 +1,13 @@
 /** Each test has a case in which a backup, a restore or a mirror could lose records and report success. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { openCluster } from "../../lib/client/mod.ts";
-import { nextTurn } from "../../lib/io/mod.ts";
+import { type Disk, IoFailed, nextTurn } from "../../lib/io/mod.ts";
 import { crc32c } from "../../lib/protocol/mod.ts";
-import { BackupDirectory, Mirror } from "../../lib/transfer/mod.ts";
+import { BackupDirectory, createBackup, Mirror } from "../../lib/transfer/mod.ts";
 import { Admin, Broker, type ClientOptions, Producer } from "../../mod.ts";
 import { io } from "../client/setup.ts";
-import { at, cli, directories, produce, SMALL, startBroker } from "./support.ts";
+import { ALL, at, cli, directories, produce, SMALL, startBroker, task } from "./support.ts";
 
 setDefaultTimeout(60_000);
 
@@ -219,6 +219,50 @@ test("other files in a directory stop no further backup, and a damaged manifest 
   expect(JSON.parse(listed.out)).toMatchObject([{ number: 1 }]);
 });
 
+test("backups continue beside a damaged manifest, and keep its files until backup delete", async () => {
+  await using broker = await startBroker({ topics: ["orders"] });
+  const directory = newDirectory();
+  const backUp = () => cli(broker, "backup", directory, "--keep", "1", "--full");
+  const files = () => readdirSync(`${directory}/records`).sort();
+  await write(broker, "ab");
+  await backUp();
+  writeFileSync(`${directory}/backup-1.json`, "{");
+  const removal = ["backup", "delete", directory, "--number", "1"];
+  await backUp();
+  expect(await backUp()).toMatchObject({ ...OK, out: expect.stringContaining(removal.join(" ")) });
+  expect(files()).toEqual(["1-1.log", "3-1.log"]);
+  expect(await cli(broker, "backup", "list", directory)).toMatchObject(failure(removal.join(" ")));
+  expect(await cli(broker, "backup", directory, "--verify")).toMatchObject({ ...OK, out: expect.stringContaining("is damaged") });
+  expect(await cli(broker, ...removal)).toMatchObject({ code: 64, error: expect.stringContaining("may be the only copy") });
+  expect(await cli(broker, ...removal, "--yes")).toMatchObject({ code: 0 });
+  expect(files()).toEqual(["3-1.log"]);
+
+  // A restore must not fall back to an older copy of a topic.
+  for (let count = 0; count < 2; count++) await cli(broker, "backup", directory, "--topic", "orders");
+  writeFileSync(`${directory}/backup-4.json`, "");
+  expect(await cli(broker, "backup", directory, "--verify")).toMatchObject(failure('backup-4.json" is damaged. Choose another'));
+});
+
+test("a backup removes its files from a full disk, and continues after a bad sector", async () => {
+  await using broker = await startBroker({ topics: ["orders"] });
+  await using cluster = openCluster(io, at(broker));
+  const directory = newDirectory();
+  const backUpWith = (code: string, name: string) => {
+    const open: Disk["open"] = (path, ...rest) =>
+      path.endsWith(name) ? Promise.reject(new IoFailed("open", path, code)) : io.disk.open(path, ...rest);
+    const disk = new Proxy(io.disk, { get: (real, key) => key === "open" ? open : Reflect.get(real, key).bind(real) });
+    return createBackup({ ...task(directory), io: { ...io, disk } }, cluster, ALL);
+  };
+  await write(broker, "a");
+  await createBackup(task(directory), cluster, ALL);
+  await write(broker, "b");
+  await expect(backUpWith("ENOSPC", "manifest.tmp")).rejects.toThrow("the disk is full");
+  expect(readdirSync(`${directory}/records`)).toEqual(["1-1.log"]);
+  for (const name of ["/1-1.log", "backup-2.json"]) {
+    expect(await backUpWith("EIO", name)).toMatchObject({ recordCount: 2, notes: [expect.stringContaining("damaged")] });
+  }
+});
+
 test("a backup names the records that an open transaction holds back", async () => {
   await using broker = await startBroker({ topics: ["orders"] });
   await using producer = await Producer.connect({ ...at(broker), transactionalId: "writer" });
@@ -287,7 +331,7 @@ test("mirror and restore continue inside a batch whose first records were delete
   expect(await copy()).toMatchObject([OK, OK, OK]);
 });
 
-test("mirror and restore refuse to continue a compacted topic whose tombstone has expired", async () => {
+test("mirror and restore continue a compacted topic, unless a tombstone has expired", async () => {
   const configs = { "cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "1" };
   await using source = await startBroker({ topics: [{ name: "orders", configs }], settings: { "log.retention.check.interval.ms": "10" } });
   await using mirrored = await startBroker();
@@ -298,6 +342,10 @@ test("mirror and restore refuse to continue a compacted topic whose tombstone ha
   await produce(source, "orders", ["a", "b"]);
   expect(await copy()).toMatchObject([OK, OK, OK]);
   await using producer = await Producer.connect({ ...at(source), lingerMs: 0 });
+  // Compaction removes the last copied record, so that only the keys can be compared.
+  while ((await read(source)).split(" ").includes("1b")) await producer.send({ ...ORDERS, key: "b", value: "new" });
+  await producer.send({ ...ORDERS, key: "d", value: "d" });
+  expect(await copy()).toMatchObject([OK, OK, { code: 0 }]);
   await producer.send({ ...ORDERS, key: "a", value: null });
   const keys = async () => (await cli(source, "consume", "orders", "--from", "earliest", "--format", "%k")).out;
   while ((await keys()).includes("a")) await producer.send({ ...ORDERS, key: "c", value: "c" });
@@ -322,25 +370,27 @@ test("backup takes neither a URL nor an action for a directory", async () => {
   expect(["s3:", "list", "ls"].filter((name) => existsSync(name))).toEqual([]);
 });
 
-test("a restore names and skips the quotas, ACLs and settings that only Apache Kafka has", async () => {
+test("a restore names and skips the quotas, ACLs and settings that only Apache Kafka has, and then fails", async () => {
   await using old = await startBroker();
   const directory = newDirectory();
   await cli(old, "backup", directory);
   const acl = { principal: "User:alice", host: "*", permission: "allow", resourceType: "topic", resourceName: "a", patternType: "literal" };
+  const denial = { ...acl, operation: "read", permission: "deny", host: "10.0.0.1" };
   await editBackup(directory, {
     settings: { "vendor.tier": "7", "metrics.topics.max": "7" },
     quotas: [
       { entity: { ip: "10.0.0.1" }, values: { connection_creation_rate: 5 } },
       { entity: { user: "alice" }, values: { producer_byte_rate: 9, vendor_rate: 1 } },
     ],
-    acls: [{ ...acl, operation: "unknown" }, { ...acl, operation: "read" }],
+    acls: [{ ...acl, operation: "unknown" }, { ...acl, operation: "read" }, { ...denial, host: "10.0.0.0/8" }, denial],
   });
   const secured = { "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS" };
   await using target = await startBroker({ settings: secured });
   const { code, out } = await cli(target, "restore", directory);
-  expect(code).toBe(0);
+  expect(code).toBe(1);
+  expect(out).toMatch(/MORE access.*: deny User:alice read topic\/a from 10.0.0.0\/8$/m);
   for (const name of ["vendor.tier=7", "10.0.0.1", "vendor_rate", "User:alice unknown"]) expect(out).toContain(name);
-  expect(await withAdmin(target, (admin) => admin.listAcls())).toMatchObject([{ operation: "read" }]);
+  expect(await withAdmin(target, (admin) => admin.listAcls())).toMatchObject([denial, { operation: "read", permission: "allow" }]);
   expect(await withAdmin(target, (admin) => admin.listQuotas())).toEqual([{
     entity: { user: "alice" },
     values: { producer_byte_rate: 9 },

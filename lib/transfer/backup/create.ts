@@ -1,5 +1,6 @@
 /** Creates a backup of a running cluster. Apart from the users, it needs only Kafka's own APIs. */
 import { type Cluster, KafkaError, type TopicView } from "../../client/mod.ts";
+import { IoFailed } from "../../io/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import { exportUsers } from "../copy/access.ts";
 import { readGroups, withinRecords } from "../copy/groups.ts";
@@ -10,8 +11,10 @@ import { sumOf, TransferFailed, valueOf } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
 import { lastCopiesOf, latestCopies } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";
-import { type BackupSummary, type ClusterBackup, type Manifest, NO_CLUSTER_PARTS, summaryOf, type TopicBackup } from "./manifest.ts";
+import { type BackupResult, type ClusterBackup, type Manifest, NO_CLUSTER_PARTS, summaryOf, type TopicBackup } from "./manifest.ts";
 import { type CopiedPartition, copyPartition, type Range, rangesOf, type Run } from "./partition.ts";
+
+const DISK_FULL = ["ENOSPC", "EDQUOT"];
 
 export interface BackupOptions {
   /** Limits the backup to these topics and their group offsets. Empty for the whole cluster. */
@@ -34,13 +37,13 @@ interface Plan {
 }
 
 /** Adds a backup to the directory. @throws {TransferFailed} @throws {KafkaError} @throws {IoFailed} */
-export async function createBackup(task: BackupTask, cluster: Cluster, options: BackupOptions): Promise<BackupSummary> {
+export async function createBackup(task: BackupTask, cluster: Cluster, options: BackupOptions): Promise<BackupResult> {
   const { io } = task;
   const directory = new BackupDirectory(io, task.directory);
   const lock = await directory.lock();
   try {
     const session = openSession(io, cluster, new Work(task));
-    const earlier = await directory.manifests();
+    const { manifests: earlier, damaged } = await directory.catalog();
     const deadline = session.requests.deadline("find the cluster");
     const clusterId = await cluster.retry(deadline, () => cluster.clusterId(deadline));
     if (earlier.some((manifest) => manifest.clusterId !== clusterId)) {
@@ -48,7 +51,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
     }
     // Removes the files of an interrupted backup.
     await directory.remove([]);
-    const [number, createdAtMs] = [(earlier[0]?.number ?? 0) + 1, io.clock.wall()];
+    const [number, createdAtMs] = [Math.max(earlier[0]?.number ?? 0, damaged[0] ?? 0) + 1, io.clock.wall()];
     const content = await copyCluster({ ...session, directory, number, isFull: options.isFull }, options.topics, earlier);
     const scope = options.topics.length === 0 ? "cluster" : "topics";
     const manifest: Manifest = { number, clusterId, createdAtMs, scope, ...content, notes: session.notes.sentences };
@@ -60,7 +63,13 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
         session.notes.add(`Kept backup ${old.number}, which has the last copy of`, lastCopiesOf(old, remaining.slice(0, at)));
       }
     }
-    return { ...summaryOf(manifest), notes: session.notes.sentences };
+    for (const old of damaged) session.notes.say(directory.damageOf(old));
+    return { ...summaryOf(manifest), notes: session.notes.sentences, isComplete: session.notes.isComplete };
+  } catch (error) {
+    if (!(error instanceof IoFailed && DISK_FULL.includes(error.code))) throw error;
+    // A broker may use the same disk, so the space must not stay occupied until the next backup.
+    await directory.remove([]);
+    throw new TransferFailed(`Cannot back up to "${directory.path}": the disk is full. The earlier backups are intact. Free some space`);
   } finally {
     lock.release();
   }
@@ -166,8 +175,9 @@ async function readClusterParts(session: Session): Promise<ClusterBackup> {
   const part = <T>(name: string, read: Promise<readonly T[]>): Promise<readonly T[]> =>
     read.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;
-      if (error.error === "CLUSTER_AUTHORIZATION_FAILED") notes.say(`The backup has no ${name}: its user was not allowed to read them`);
-      else if (error.error === "UNSUPPORTED_VERSION") notes.say(`The backup has no ${name}: the cluster could not export them`);
+      if (error.error === "CLUSTER_AUTHORIZATION_FAILED") {
+        notes.leaveOut(`The backup has no ${name}: its user was not allowed to read them`);
+      } else if (error.error === "UNSUPPORTED_VERSION") notes.say(`The backup has no ${name}: the cluster could not export them`);
       else if (error.error !== "SECURITY_DISABLED") throw error;
       return [];
     });

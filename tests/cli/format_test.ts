@@ -143,12 +143,15 @@ describe("lines of JSON", () => {
       headers: [{ key: "a", value: bytes("1") }, { key: "b", value: null }],
       timestamp: 5,
     });
+    expect(() => recordOfKcat('{"key":"k","value":"v"}')).toThrow('It has no "payload"');
   });
 
   const refusals: readonly (readonly [line: string, message: string])[] = [
     ["{", "Invalid JSON"],
     ["[]", "Not a JSON object: expected an object like"],
     ["null", "Not a JSON object"],
+    ['{"key":"k","valeu":"v"}', 'The field "valeu" would be lost'],
+    ['{"id":17,"value":5}', 'The field "id" would be lost'],
     ['{"partition":"1"}', '"partition" is "1": expected a whole number'],
     ['{"timestamp":1.5}', '"timestamp" is 1.5: expected a whole number'],
     ['{"valueBase64":"?"}', '"valueBase64" is not base64'],

@@ -43,6 +43,18 @@ describe("barnabas produce", () => {
     expect(await printed("piped", "%k=%v %S %T\\n")).toBe("k1=v1 2 1767225600000\nk2= -1 1767225600000\n=v3 2 1767225600000\n");
   });
 
+  test("warns of records that are older than the retention", async () => {
+    const warns = async (...flags: string[]) =>
+      (await cli({}, "produce", "aged", "v", ...flags)).error.includes("older than the retention");
+    expect([await warns(), await warns("--timestamp", "6d"), await warns("--timestamp", "8d")]).toEqual([false, false, true]);
+    await cli({}, "topic", "alter", "aged", "--set", "retention.ms=-1");
+    expect(await warns("--timestamp", "8d")).toBe(false);
+  });
+
+  test("does not claim that records without an acknowledgement are written", async () => {
+    expect((await cli({}, "produce", "unacknowledged", "v", "--acks", "0")).error).toStartWith("Sent 1 record. With --acks 0");
+  });
+
   test("copies one topic to another", async () => {
     await cli(
       { input: '{"key":"k","value":"ü","headers":{"h":"1"}}\n{"valueBase64":"/w==","timestamp":5}\n' },

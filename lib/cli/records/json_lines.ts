@@ -34,6 +34,8 @@ function textOrBytes(name: "key" | "value", bytes: Uint8Array | null, decoder: T
 type Fields = Omit<OutgoingRecord, "topic">;
 
 const JSON_FORM = 'an object like {"key":"a","value":"b","headers":{"c":"d"},"partition":0,"timestamp":1767225600000}';
+const JSON_FIELDS = new Set(["topic", "partition", "offset", "timestamp", "key", "keyBase64", "value", "valueBase64", "headers"]);
+const USE_LINES = "To send each line as a value, leave out --format";
 
 /**
  * Parses a line of `consume --format json` output into a record. A key or value that is not a string is encoded as JSON text.
@@ -41,6 +43,9 @@ const JSON_FORM = 'an object like {"key":"a","value":"b","headers":{"c":"d"},"pa
  */
 export function recordOfJson(line: string): Fields {
   const from = parsed(line);
+  // Otherwise a file of JSON documents would become records without values, and these delete their keys in a compacted topic.
+  const unknown = Object.keys(from).find((name) => !JSON_FIELDS.has(name));
+  if (unknown !== undefined) throw new CommandFailed(`The field "${unknown}" would be lost: expected ${JSON_FORM}. ${USE_LINES}`);
   const partition = wholeNumber(from, "partition");
   const timestamp = int64(from, "timestamp");
   return {
@@ -55,6 +60,7 @@ export function recordOfJson(line: string): Fields {
 /** Parses a line of `kcat -J`. @throws {CommandFailed} */
 export function recordOfKcat(line: string): Fields {
   const from = parsed(line);
+  if (!("payload" in from || "payloadBase64" in from)) throw new CommandFailed(`It has no "payload", as "kcat -J" prints it. ${USE_LINES}`);
   const flat = from["headers"] ?? [];
   if (!Array.isArray(flat) || flat.length % 2 !== 0) throw new CommandFailed('"headers" is not a list of names and values');
   const headers = flat.flatMap((name, at) => at % 2 === 0 ? [{ key: String(name), value: encoded(flat[at + 1]) }] : []);

@@ -85,7 +85,8 @@ With a schema, write each key or value as JSON, as "consume --decode" prints it.
   async run(context, { flags, args }) {
     if (flags.idempotent && flags.acks !== "all") throw new UsageError("--idempotent needs --acks all");
     if (args.values.length > 0 && flags.file.length > 0) throw new UsageError("Choose one of values and --file");
-    const timestamp = flags.timestamp === null ? null : parseTime(flags.timestamp, context.io.clock.wall());
+    const startedMs = context.io.clock.wall();
+    const timestamp = flags.timestamp === null ? null : parseTime(flags.timestamp, startedMs);
     if (flags.timestamp !== null && timestamp === null) throw invalidTime("--timestamp", flags.timestamp, TIME_FORM);
     const options: InputOptions = {
       format: flags.format,
@@ -126,7 +127,8 @@ With a schema, write each key or value as JSON, as "consume --decode" prints it.
     } finally {
       sent.progress.end();
     }
-    await report(context, args.topic, sent, window);
+    await report(context, args.topic, sent, window, flags.acks !== "0");
+    if (sent.oldestMs < startedMs) await warnOfExpiry(context, args.topic, sent.oldestMs);
   },
 });
 
@@ -215,12 +217,15 @@ async function sizeOf(host: HostProcess, path: string): Promise<number | null> {
 class Sent {
   readonly progress: Progress;
   readonly partitions = new Map<number, { first: number; last: number; records: number }>();
+  /** The smallest timestamp of a written record. */
+  oldestMs = Infinity;
 
   constructor(progress: Progress) {
     this.progress = progress;
   }
 
-  add({ partition, offset }: RecordMetadata, bytes: number): void {
+  add({ partition, offset, timestamp }: RecordMetadata, bytes: number): void {
+    if (timestamp >= 0 && timestamp < this.oldestMs) this.oldestMs = Number(timestamp);
     this.progress.step(1, bytes, 0);
     const known = this.partitions.get(partition);
     if (known === undefined) this.partitions.set(partition, { first: offset, last: offset, records: 1 });
@@ -237,6 +242,7 @@ async function report(
   topic: string,
   sent: Sent,
   { failure, failed }: SendWindow<InputRecord>,
+  isAcknowledged: boolean,
 ): Promise<void> {
   const { progress, partitions } = sent;
   const rows = [...partitions].sort(([a], [b]) => a - b).map(([partition, range]) => ({ partition, ...range }));
@@ -255,7 +261,21 @@ async function report(
   }
   const [only] = rows;
   const location = rows.length === 1 && only!.first >= 0 ? ` at ${topic}-${only!.partition} offset ${only!.first}` : "";
-  out.note(progress.records === 1 ? `Wrote 1 record${location}` : `Wrote ${progress.summary()}`);
+  const records = progress.records === 1 ? `1 record${location}` : progress.summary();
+  out.note(isAcknowledged ? `Wrote ${records}` : `Sent ${records}. With --acks 0, the broker does not report records that it refuses`);
+}
+
+/** Warns of records that the topic's retention deletes at once. A copy of old records keeps their timestamps. */
+async function warnOfExpiry({ io, host, clients }: Context, topic: string, oldestMs: number): Promise<void> {
+  // The records are written, so a missing permission or an outage must not fail the command.
+  const [outcome] = await clients.admin().then((admin) => admin.describeConfigs([{ type: "topic", name: topic }])).catch(() => []);
+  const setting = (wanted: string) => (outcome?.ok ? outcome.value.find(({ name }) => name === wanted)?.value : null) ?? "";
+  const retentionMs = Number(setting("retention.ms"));
+  if (!setting("cleanup.policy").includes("delete") || retentionMs < 0 || io.clock.wall() - oldestMs <= retentionMs) return;
+  host.writeError(
+    `Warning: some of these records are older than the retention of "${topic}", which may delete them at its next check. ` +
+      `To keep them, run "barnabas topic alter ${topic} --set retention.ms=-1" now\n`,
+  );
 }
 
 function noteWritten({ out }: Context, { progress: { records } }: Sent): void {

@@ -16,6 +16,7 @@ import type { HttpService } from "./over_kafka.ts";
 import { problem } from "./problem.ts";
 import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
+export { cleanupDefaultsOf } from "./diagnosis/findings.ts";
 export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { CertificateFacts } from "./diagnosis/facts.ts";
 export type * as Responses from "./v1/responses.ts";

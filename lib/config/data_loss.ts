@@ -1,9 +1,32 @@
 /** Finds the changes of settings that can delete records, so that every entry point asks before it makes them (decision 68). */
+import { describeConfigs } from "./describe.ts";
 import { topicSettingByName } from "./names.ts";
+import type { NodeSettings } from "./node_settings.ts";
 import { formatValue } from "./setting.ts";
 
 /** Effective values by name. A missing value, or null, stands for the default. */
 export type EffectiveSettings = ReadonlyMap<string, string | null>;
+
+/** The topic settings that `lossOfSettings` reads. */
+export const CLEANUP_SETTINGS: readonly string[] = [
+  "cleanup.policy",
+  "retention.ms",
+  "retention.bytes",
+  "min.compaction.lag.ms",
+  "delete.retention.ms",
+  "unclean.leader.election.enable",
+];
+
+/** Returns a node's defaults of `CLEANUP_SETTINGS`. Leaves out those without an effect in Barnabas, because they delete nothing. */
+export function cleanupDefaults(settings: NodeSettings): EffectiveSettings {
+  const rows = describeConfigs("topic", new Map(), settings);
+  return new Map(rows.flatMap(({ name, value, noEffect }) => noEffect === null && CLEANUP_SETTINGS.includes(name) ? [[name, value]] : []));
+}
+
+/** Returns the values of `defaults` for a topic that has these settings of its own. */
+export function effectiveSettings(defaults: EffectiveSettings, overrides: ReadonlyMap<string, string>): EffectiveSettings {
+  return overrides.size === 0 ? defaults : new Map([...defaults].map(([name, value]) => [name, overrides.get(name) ?? value]));
+}
 
 /** The settings that decide which records a log keeps. A missing limit is `Infinity`. */
 interface Cleanup {

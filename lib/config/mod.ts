@@ -2,7 +2,7 @@
 export { brokerChapters, type BrokerSettingName, brokerSettings, type BrokerValues } from "./broker_settings.ts";
 export { checkConfig, checkConfigs, listDefault } from "./check.ts";
 export { clusterIdOf } from "./cluster_id.ts";
-export { type EffectiveSettings, lossOfSettings } from "./data_loss.ts";
+export { CLEANUP_SETTINGS, cleanupDefaults, type EffectiveSettings, effectiveSettings, lossOfSettings } from "./data_loss.ts";
 export { type ConfigRow, describeConfigs, describeTopicConfigs, isDefault, noEffectIn } from "./describe.ts";
 export { checkGroupConfigs } from "./group_limits.ts";
 export { clientMetricsSettings, groupSettings } from "./group_settings.ts";

@@ -31,8 +31,8 @@ export const topicSettings = [
   text(
     "allow.loss.of",
     "nothing",
-    'Allows the deletion of _schemas ("schemas"), __consumer_offsets ("offsets") or __transaction_state ("transactions")',
-    { ...ONLY_BARNABAS, oneOf: ["nothing", "schemas", "offsets", "transactions"] },
+    'Allows the deletion of _schemas ("schemas"), __consumer_offsets ("offsets") or __transaction_state ("transactions"). "only-replica" stops the warning of `barnabas doctor` about a topic with one replica',
+    { ...ONLY_BARNABAS, oneOf: ["nothing", "schemas", "offsets", "transactions", "only-replica"] },
   ),
   list(
     "cleanup.policy",

@@ -1,4 +1,5 @@
 /** A whole node: builds the other modules, starts and stops them, and repairs or rescues its data directory. */
+export { CLEANUP_WARNING } from "./cleanup_check.ts";
 export { NotController } from "./cluster.ts";
 export { RepairPostponed } from "./repair.ts";
 export { planRescue, rescue, type RescuePlan } from "./rescue.ts";

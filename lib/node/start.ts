@@ -76,6 +76,7 @@ import type { ClusterList } from "../peers/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
 import { type RegistryServices, SchemaCheck, SchemaLog, SchemaParser, schemaTopic } from "../registry/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
+import { checkCleanup } from "./cleanup_check.ts";
 import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
 import { openOrRepair, OutdatedDirectory } from "./repair.ts";
 import { findPlace } from "./join.ts";
@@ -126,6 +127,8 @@ export interface NodeOptions {
   readonly interrupted?: AbortSignal;
   /** Whether to sample the last hour for the HTTP API. Default: true. */
   readonly keepsHistory?: boolean;
+  /** Whether to check that the defaults for retention and compaction delete no records by surprise. Default: false. */
+  readonly checksCleanup?: boolean;
   /** Faults for the requests of clients, which the test in this process controls. */
   readonly faults?: FaultSet;
 }
@@ -232,6 +235,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const { services, forwarding, history } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
+    if (options.checksCleanup) await attempt.unlessInterrupted(checkCleanup(services, facts, context.seat?.cluster.isBroker !== false));
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
     await createBootTopics(context, core);

@@ -231,9 +231,21 @@ export class NodeStorage implements Storage {
   }
 
   expiringOffsets(atMs: number): ReadonlyMap<Uuid, number> {
+    return this.#sumByTopic((log) => expiringOffsetCount(log, atMs));
+  }
+
+  uncompactedOffsets(): ReadonlyMap<Uuid, number> {
+    return this.#sumByTopic((log) => log.settings.cleanupPolicy.compact && log.cleanedTo === 0 ? log.logEndOffset - log.logStartOffset : 0);
+  }
+
+  postponeCompaction(ms: number): void {
+    this.#maintenance.postponeCompaction(ms);
+  }
+
+  #sumByTopic(countOf: (log: StoredLog) => number): ReadonlyMap<Uuid, number> {
     const counts = new Map<Uuid, number>();
     for (const log of this.#logs.values()) {
-      const count = log.isClosed || log.offlineReason !== null ? 0 : expiringOffsetCount(log, atMs);
+      const count = log.isClosed || log.offlineReason !== null ? 0 : countOf(log);
       if (count > 0) counts.set(log.topicId, (counts.get(log.topicId) ?? 0) + count);
     }
     return counts;

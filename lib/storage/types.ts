@@ -357,6 +357,10 @@ export interface Storage {
   usage(deadline: Deadline): Promise<{ readonly path: string; readonly totalBytes: number; readonly usableBytes: number }>;
   /** Returns the number of offsets that retention would delete at a future time, for each topic that has some. */
   expiringOffsets(atMs: number): ReadonlyMap<Uuid, number>;
+  /** Returns the number of offsets in logs that await their first compaction, for each topic that has some. */
+  uncompactedOffsets(): ReadonlyMap<Uuid, number>;
+  /** Starts no compaction for this time. */
+  postponeCompaction(ms: number): void;
   /** Commits pending appends, writes a final checkpoint, closes all files and releases the directory's lock. */
   close(deadline: Deadline): Promise<void>;
 }

@@ -73,6 +73,11 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a healthy cluster", second({}), []],
   ["a certificate with a month left", second(certificate(30)), []],
   ["a certificate with a week left", second(certificate(7)), ["warning certificate-expires 2"]],
+  [
+    "a node with a shorter retention",
+    cluster(...["-1", "-1", "5"].map((ms, at) => node(at + 1, { cleanupDefaults: { "retention.ms": ms } }))),
+    ["warning retention-differs 3"],
+  ],
   ["a node with --faults", second({ allowsFaults: true }), ["warning faults-enabled 2"]],
   ["topics with one replica", second(newer({ singleReplica: { count: 70, examples: ["a", "-b"], replicasWanted: 3 } })), [
     "warning topics-single-replica ",

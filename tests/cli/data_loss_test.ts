@@ -98,6 +98,27 @@ test.each(["topic move t:0 --to 3", "topic set-replicas t --to 1"])("%s asks bef
   expect(replicas()).toHaveLength(1);
 });
 
+test("topic alter --unset asks if any broker has a shorter default, whichever broker describes the topic", async () => {
+  using _clock = useSteadyClock();
+  const topics = [{ name: "t", partitions: 1, configs: new Map([["retention.ms", "-1"]]) }];
+  await using cluster = await TestCluster.start({ topics, settingsOf: (id) => ({ "log.retention.hours": id === 2 ? "1" : "-1" }) });
+  expect(await runAt(cluster.bootstrapServers[0]!, "produce t a")).toMatchObject({ code: 0 });
+  for (const address of cluster.bootstrapServers) {
+    const asked = await runAt(address, "topic alter t --unset retention.ms");
+    expect(asked).toMatchObject({ code: 64, error: expect.stringContaining("records older than 1 hour") });
+  }
+});
+
+test("doctor accepts a topic that has one replica on purpose", async () => {
+  using _clock = useSteadyClock();
+  const topics = [{ name: "t", partitions: 1, replicationFactor: 1, configs: new Map() }];
+  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" }, topics });
+  const address = String(cluster.bootstrapServers);
+  expect((await runAt(address, "doctor")).out).toContain("topic alter TOPIC --set allow.loss.of=only-replica");
+  expect(await runAt(address, "topic alter t --set allow.loss.of=only-replica")).toMatchObject({ code: 0 });
+  expect(await runAt(address, "doctor")).toMatchObject({ code: 0 });
+});
+
 test("secrets init keeps a key and client properties of the user", async () => {
   const directory = await mkdtemp(join(tmpdir(), "barnabas-secrets-"));
   try {

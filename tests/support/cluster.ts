@@ -70,6 +70,8 @@ export class TestCluster implements AsyncDisposable {
   readonly #peerPorts = new Map<string, number>();
   /** Messages of nodes that had to stop because of an error. */
   readonly failures: string[] = [];
+  /** Whether later starts check the defaults for retention and compaction, as `barnabas serve` does. */
+  checksCleanup = false;
   #onFailure: (message: string) => void = () => {};
 
   private constructor(
@@ -164,6 +166,7 @@ export class TestCluster implements AsyncDisposable {
       topics: this.#topics,
       logs: this.#logsOf(id),
       tuning: this.#tuningOf(id),
+      checksCleanup: this.checksCleanup,
     });
     member.address = running.listeners[0]?.bound ?? member.address;
     return member.running = running;

@@ -1,6 +1,6 @@
 /** Reads the facts of a started node from its modules. Waits for no other node, so that it also works without a majority. */
 import type { KafkaServer, Readiness, Services } from "../../broker/mod.ts";
-import { formatAddress, isLoopback, type Listener, resolveTopicConfig } from "../../config/mod.ts";
+import { cleanupDefaults, formatAddress, isLoopback, type Listener, resolveTopicConfig } from "../../config/mod.ts";
 import { effectiveMinInSync, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { isUnderReplicated, originalReplicas, type PartitionImage, type TopicImage } from "../../state/mod.ts";
 import { DiskSpace } from "../metrics/disk_space.ts";
@@ -64,6 +64,9 @@ export class BrokerFactsReader {
       recentElections: this.#elections.filter((at) => io.clock.mono() - at < ELECTIONS_WINDOW_MS).length,
       snapshotFailure: controller.quorum().snapshotFailure,
       allowsFaults: services.settings.adminFaultsEnable,
+      cleanupDefaults: controller.image.brokers.has(services.nodeId)
+        ? Object.fromEntries(cleanupDefaults(services.nodeSettings))
+        : undefined,
       disk: disk === null ? null : { totalBytes: disk.totalBytes, usableBytes: disk.usableBytes },
       logBytes: [...storage.logs()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       recentCommitMs: storage.stats.recentCommitMs,

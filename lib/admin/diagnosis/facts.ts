@@ -65,6 +65,8 @@ export interface BrokerFacts {
   readonly snapshotFailure: string | null;
   /** Whether the node runs with `--faults`. Older versions leave it out. */
   readonly allowsFaults?: boolean;
+  /** The node's defaults of the topic settings that decide which records it keeps. Missing if the node is no broker. */
+  readonly cleanupDefaults?: Readonly<Record<string, string | null>> | undefined;
   /** Null if the disk does not report its size in time. */
   readonly disk: { readonly totalBytes: number; readonly usableBytes: number } | null;
   /** Size of all partitions on this node. */

@@ -33,6 +33,7 @@ export const FINDING_IDS = [
   "partitions-leaderless",
   "partitions-under-min-isr",
   "partitions-under-replicated",
+  "retention-differs",
   "internal-topic-replicas",
   "topics-single-replica",
   "groups-not-loaded",

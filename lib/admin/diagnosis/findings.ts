@@ -1,6 +1,7 @@
 /** Turns the facts of a cluster into findings. Pure. The advertised addresses are checked in `addresses.ts`. */
+import { type EffectiveSettings, lossOfSettings } from "../../config/mod.ts";
 import { ALLOW_LOSS_CONFIG, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
-import { allowLossCommand, isProtectedTopic } from "../../state/mod.ts";
+import { allowLossCommand, isProtectedTopic, ONLY_REPLICA } from "../../state/mod.ts";
 import { VERSION } from "../../version.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
 import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, sampleOf } from "./facts.ts";
@@ -37,7 +38,7 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
   return ordered([
     ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions]
       .flatMap((rule) => [...rule(cluster)]),
-    ...[singleReplicas, throttles, protections, faults].flatMap((rule) => [...rule(cluster)]),
+    ...[retention, singleReplicas, throttles, protections, faults].flatMap((rule) => [...rule(cluster)]),
     ...[availability, diskState, diskLimits, damage, certificates].flatMap((rule) =>
       brokers.flatMap((broker) => [...rule(broker, cluster)])
     ),
@@ -47,6 +48,13 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
 /** Returns the facts of the nodes that have answered and have started. */
 export function brokersOf({ nodes }: ClusterFacts): readonly Broker[] {
   return nodes.flatMap((node) => node.kind === "answered" && node.facts.broker !== null ? [{ ...node.facts.broker, id: node.id }] : []);
+}
+
+/** Returns the defaults that decide which records each broker keeps. */
+export function cleanupDefaultsOf(facts: ClusterFacts): readonly { readonly id: number; readonly defaults: EffectiveSettings }[] {
+  return brokersOf(facts).flatMap(({ id, cleanupDefaults }) =>
+    cleanupDefaults ? [{ id, defaults: new Map(Object.entries(cleanupDefaults)) }] : []
+  );
 }
 
 const isInCluster = ({ nodes }: Cluster): boolean => nodes.length > 1;
@@ -548,6 +556,33 @@ const isPlainWord = (text: string): boolean => /^\w[\w.:@/+-]*$/.test(text);
 const repeatFor = ({ count, examples }: Sample<unknown>): readonly Fix[] =>
   count > examples.length ? [fix(`Then run "barnabas doctor" again, for the other ${count - examples.length}`)] : [];
 
+function* retention(cluster: Cluster): Iterable<Finding> {
+  const all = cleanupDefaultsOf(cluster);
+  const losses = all.flatMap(({ id, defaults }) =>
+    all.flatMap((other) => {
+      const loss = lossOfSettings(other.defaults, defaults);
+      return loss === null ? [] : [{ id, text: `than node ${other.id}: by default, ${loss} are deleted` }];
+    }).slice(0, 1)
+  );
+  for (const [text, group] of Map.groupBy(losses, ({ text }) => text)) {
+    const nodes = group.map(({ id }) => id);
+    yield {
+      id: "retention-differs",
+      severity: "warning",
+      nodes,
+      problem: `Fewer records are kept on ${nodesText(nodes)} ${text}`,
+      impact: "When a partition moves there, or gets its leader there, all its replicas lose these records",
+      fixes: [
+        fix(
+          'Start all nodes with the same "log.retention.*" and "log.cleanup.policy". To see the settings of one',
+          `barnabas config get broker/${nodes[0]}`,
+        ),
+        fix("Or set the value for the whole cluster, which overrides the settings of each start", "barnabas config set broker NAME=VALUE"),
+      ],
+    };
+  }
+}
+
 function* singleReplicas({ metadata }: Cluster): Iterable<Finding> {
   if (metadata === null || metadata.singleReplica.count === 0) return;
   const { singleReplica: topics } = metadata;
@@ -561,6 +596,10 @@ function* singleReplicas({ metadata }: Cluster): Iterable<Finding> {
     impact: "These partitions stop whenever their node stops, and the loss of its disk loses all their records",
     fixes: [
       fix("Add replicas. Clients continue meanwhile", `barnabas topic set-replicas ${names} --to ${topics.replicasWanted} --wait`),
+      fix(
+        "Or accept the risk for a topic whose records you can lose",
+        `barnabas topic alter TOPIC --set ${ALLOW_LOSS_CONFIG}=${ONLY_REPLICA}`,
+      ),
       ...repeatFor(topics),
     ],
   };

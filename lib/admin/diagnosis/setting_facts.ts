@@ -1,5 +1,6 @@
 /** Finds placements and settings in the metadata that do no harm now, but will at the next failure, move or mistake. Pure. */
-import { allowsLoss, type MetadataImage, newReplicas, targetReplicas, type TopicImage } from "../../state/mod.ts";
+import { ALLOW_LOSS_CONFIG } from "../../protocol/mod.ts";
+import { allowsLoss, type MetadataImage, newReplicas, ONLY_REPLICA, targetReplicas, type TopicImage } from "../../state/mod.ts";
 import { type MetadataFacts, NAMES_MAX, type Sample, type Throttle } from "./facts.ts";
 
 const THROTTLED_RATES = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
@@ -18,11 +19,12 @@ export function settingFacts(image: MetadataImage): Pick<MetadataFacts, "singleR
   };
 }
 
-/** Leaves out internal topics, which get their replicas by themselves. */
+/** Leaves out internal topics, which get their replicas by themselves, and topics that have one replica on purpose. */
 function singleReplica({ brokers, leaving }: MetadataImage, topics: readonly TopicImage[]): MetadataFacts["singleReplica"] {
   const brokerCount = [...brokers.keys()].filter((id) => !leaving.has(id)).length;
   const replicaCounts = ({ partitions }: TopicImage) => partitions.map((partition) => targetReplicas(partition).length);
-  const found = brokerCount < 2 ? [] : topics.filter((topic) => !topic.internal && replicaCounts(topic).includes(1));
+  const needsReplicas = ({ internal, configs }: TopicImage) => !internal && configs.get(ALLOW_LOSS_CONFIG)?.trim() !== ONLY_REPLICA;
+  const found = brokerCount < 2 ? [] : topics.filter((topic) => needsReplicas(topic) && replicaCounts(topic).includes(1));
   // The suggested number must not take replicas from other partitions of these topics.
   const wanted = found.flatMap(replicaCounts).reduce((most, count) => Math.max(most, count), REPLICAS_WANTED);
   return { ...namesOf(found.map(({ name }) => name)), replicasWanted: Math.min(wanted, brokerCount) };

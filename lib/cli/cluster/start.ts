@@ -3,6 +3,7 @@ import { faultsRefusal } from "../../config/mod.ts";
 import { DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { createRealIo } from "../../io/real/mod.ts";
 import type { ChildProgram, HostProcess } from "../../io/real/process.ts";
+import { CLEANUP_WARNING } from "../../node/mod.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, ExitCode } from "../framework/exit.ts";
 import { Output } from "../framework/output.ts";
@@ -104,6 +105,7 @@ async function runCluster(host: HostProcess, data: string, set: readonly string[
   if (outcome === "ready") {
     if (set.includes(FAULTS_ON)) host.writeOut(`${FAULTS_NOTICE}\n\n`);
     host.writeOut(introduction(new Output(host, { json: false, quiet: false, color: true }), data, all, security));
+    await repeatCleanupWarnings(host, nodes);
     for (const { node, ended } of all) {
       void ended.then((how) => isStopping || host.writeOut(endedText(node, data, setFlags, how)));
     }
@@ -112,6 +114,15 @@ async function runCluster(host: HostProcess, data: string, set: readonly string[
   if (failed !== null) host.writeError(await failureText(host, failed, data, set.length > 0));
   await stopAll(io, all);
   host.exit(failed === null ? ExitCode.ok : ExitCode.failed);
+}
+
+/** Shows the warnings about records that the nodes will delete, because a user does not read the logs after a successful start. */
+async function repeatCleanupWarnings(host: HostProcess, nodes: readonly LocalNode[]): Promise<void> {
+  for (const { id, path } of nodes) {
+    // The nodes must keep running if their log was removed.
+    const lines = (await host.readText(`${path}.log`).catch(() => "")).split("\n");
+    for (const line of lines) if (line.includes(CLEANUP_WARNING)) host.writeError(`\nNode ${id}: ${line}\n`);
+  }
 }
 
 async function lockDirectory(io: Io, directory: string, data: string): Promise<void> {

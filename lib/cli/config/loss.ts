@@ -1,6 +1,6 @@
 /** Finds the records that a change of settings lets the cluster delete. `lossOfSettings` has the rule; this file finds the values. */
 import type { AdminApi, ConfigChange, ConfigEntry, ConfigResource, Outcome } from "../../client/mod.ts";
-import { type EffectiveSettings, listDefault, lossOfSettings, type Setting, topicSettings } from "../../config/mod.ts";
+import { CLEANUP_SETTINGS, type EffectiveSettings, listDefault, lossOfSettings, type Setting, topicSettings } from "../../config/mod.ts";
 import { listed } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { valueOf } from "../framework/outcomes.ts";
@@ -37,23 +37,51 @@ export async function lossOfChanges(
 }
 
 async function lossesOfTopics(admin: AdminApi, topics: readonly string[], changes: readonly ConfigChange[]): Promise<readonly Loss[]> {
-  return (await settingsOfTopics(admin, topics)).map((
+  const settings = await settingsOfTopics(admin, topics);
+  const losses = settings.map((
     [topic, entries],
-  ) => [topic, lossOfSettings(valuesAfter(entries, "topic", []), valuesAfter(entries, "topic", changes))]);
+  ): Loss => [topic, lossOfSettings(valuesAfter(entries, "topic", []), valuesAfter(entries, "topic", changes))]);
+  const isAsked = new Set(losses.flatMap(([topic, records]) => records === null ? [] : [topic]));
+  const others = settings.filter(([topic]) => !isAsked.has(topic));
+  if (others.length === 0 || !changes.some(({ name }) => CLEANUP_SETTINGS.includes(name))) return losses;
+  // One broker has described the topics with its own defaults. The others may keep fewer records. Reading their settings needs a
+  // permission for the cluster, which the owner of a topic may lack.
+  const defaults = (await defaultsOfBrokers(admin)).flatMap((outcome) => outcome.ok ? [inheritedOf(outcome.value)] : []);
+  return losses.concat(defaults.flatMap((inherited) =>
+    others.map(([topic, entries]): Loss => {
+      const [before, after] = [[], changes].map((made) => new Map([...valuesAfter(inherited, "topic", []), ...overridesOf(entries, made)]));
+      return [topic, lossOfSettings(before!, after!)];
+    })
+  ));
+}
+
+/** Describes one broker, or all if `id` is missing. */
+async function defaultsOfBrokers(admin: AdminApi, id?: string) {
+  const ids = id === undefined ? (await admin.describeCluster()).nodes.map((node) => String(node.id)) : [id];
+  return await admin.describeConfigs(ids.map((name) => ({ type: "broker", name })));
+}
+
+const inheritedOf = (entries: readonly ConfigEntry[]) => entries.filter(({ name }) => INHERITED.includes(name)).map(withOwnValuesOnly);
+
+/** Returns the settings that a topic has of its own after the changes. */
+function overridesOf(entries: readonly ConfigEntry[], changes: readonly ConfigChange[]): EffectiveSettings {
+  const own = entries.filter(({ name, source }) => {
+    const change = changes.findLast((one) => one.name === name);
+    return change === undefined ? source === "topic" : change.operation !== "delete";
+  });
+  return valuesAfter(own, "topic", changes);
 }
 
 /** Checks each topic on each broker, because a topic or a broker may override the changed default. */
 async function lossesOfDefaults(admin: AdminApi, { name }: ConfigResource, changes: readonly ConfigChange[]): Promise<readonly Loss[]> {
   if (!changes.some((change) => INHERITED.includes(change.name))) return [];
-  const ids = name === undefined ? (await admin.describeCluster()).nodes.map(({ id }) => String(id)) : [name];
-  const brokers = (await admin.describeConfigs(ids.map((id) => ({ type: "broker", name: id })))).map((outcome) => valueOf(outcome));
+  const brokers = (await defaultsOfBrokers(admin, name)).map((outcome) => inheritedOf(valueOf(outcome)));
   const topics = await settingsOfTopics(admin, (await admin.listTopics({ internal: true })).map((topic) => topic.name));
   const source = name === undefined ? "dynamic-default-broker" : "dynamic-broker";
-  return brokers.flatMap((all) => {
-    const entries = all.filter((entry) => INHERITED.includes(entry.name)).map(withOwnValuesOnly);
+  return brokers.flatMap((entries) => {
     const [before, after] = [valuesAfter(entries, source, []), valuesAfter(entries, source, changes)];
     return topics.map(([topic, ofTopic]): Loss => {
-      const overrides = ofTopic.filter((entry) => entry.source === "topic").map((entry) => [entry.name, entry.value] as const);
+      const overrides = overridesOf(ofTopic, []);
       return [topic, lossOfSettings(new Map([...before, ...overrides]), new Map([...after, ...overrides]))];
     });
   });

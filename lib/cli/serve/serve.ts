@@ -23,10 +23,8 @@ import {
 import { slowChecksums, toNumberOrInfinity } from "../../protocol/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
 import { configureLog, type LogFormat, type LogLevel, logOf, LogRing } from "../../telemetry/mod.ts";
-import { listed } from "../framework/confirm.ts";
 import { command } from "../framework/declare.ts";
 import { ExitCode } from "../framework/exit.ts";
-import { counted } from "../framework/values.ts";
 import { clientInstructions, usesOwnSecrets, writeClientFiles } from "../secrets/client_files.ts";
 import { ensureSecrets } from "../secrets/directory.ts";
 import { markSecured } from "../secrets/marker.ts";
@@ -86,14 +84,22 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
       },
       residentSoftLimitBytes: toNumberOrInfinity(config.values.memorySoftLimitBytes),
     });
-    node = await startNode({ io, config, directory, inMemory: false, topics: flags.topics, logs, interrupted: stopping.signal });
+    node = await startNode({
+      io,
+      config,
+      directory,
+      inMemory: false,
+      topics: flags.topics,
+      logs,
+      interrupted: stopping.signal,
+      checksCleanup: true,
+    });
   } catch (error) {
     if (error instanceof StartInterrupted) host.exit(ExitCode.ok);
     refuse(host, error, config);
   }
   await markSecured(host, config.values);
   announce(host, node, wantsKafkaLines(settings), await introduceClients(host, node, settings));
-  warnOfExpiringRecords(node);
   // Check this after the start, because the check loads a library, which would delay the start.
   node.services.io.timers.soon(warnOfSlowChecksums);
   await asked;
@@ -234,19 +240,6 @@ function adviceFor({ op, code, target }: IoFailed, { values }: NodeSettings): st
     default:
       return "";
   }
-}
-
-/** Warns before the first retention check deletes records. A flag that was forgotten at this start may have shortened the retention. */
-function warnOfExpiringRecords({ services: { io, settings, storage, controller } }: RunningNode): void {
-  const inMs = toNumberOrInfinity(settings.logRetentionCheckIntervalMs);
-  const counts = inMs === Infinity ? new Map<string, number>() : storage.expiringOffsets(io.clock.wall() + inMs);
-  if (counts.size === 0) return;
-  const topics = [...controller.image.topics.values()].filter(({ topicId }) => counts.has(topicId)).map(({ name }) => name);
-  logOf("node")("warn", "The first retention check will delete records", {
-    inMs,
-    loss: `up to ${counted(counts.values().reduce((sum, count) => sum + count), "record")} of ${listed("topic", topics)}`,
-    fix: 'To keep them, restart with a longer retention, or run "barnabas config set topic/NAME retention.ms=-1 retention.bytes=-1"',
-  });
 }
 
 function warnOfSlowChecksums(): void {

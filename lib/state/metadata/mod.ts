@@ -20,7 +20,14 @@ export {
   originalReplicas,
   targetReplicas,
 } from "./partitions/moves.ts";
-export { allowLossCommand, allowsLoss, deletionProblem, isProtectedTopic, recordDeletionProblem } from "./protected_topics.ts";
+export {
+  allowLossCommand,
+  allowsLoss,
+  deletionProblem,
+  isProtectedTopic,
+  ONLY_REPLICA,
+  recordDeletionProblem,
+} from "./protected_topics.ts";
 export { type MetadataRules, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 export { movesForReplicationFactor } from "./partitions/replication_factor.ts";
 export { rescueRecords } from "./nodes/rescue.ts";

@@ -36,6 +36,9 @@ const PROTECTIONS: ReadonlyMap<string, Protection> = new Map([
   }],
 ]);
 
+/** The value of `allow.loss.of` for a topic that has one replica on purpose. It ends no protection. */
+export const ONLY_REPLICA = "only-replica";
+
 export const isProtectedTopic = (name: string): boolean => PROTECTIONS.has(name);
 
 /** Returns whether an administrator has ended the protection of a topic. */
@@ -76,7 +79,7 @@ export function growthProblem(name: string): string | null {
 export function protectedConfigsProblem(name: string, configs: ReadonlyMap<string, string>): string | null {
   const protection = PROTECTIONS.get(name);
   const allowed = configs.get(ALLOW_LOSS_CONFIG)?.trim() ?? "nothing";
-  if (allowed !== "nothing" && allowed !== protection?.content) {
+  if (allowed !== "nothing" && allowed !== ONLY_REPLICA && allowed !== protection?.content) {
     const [owner] = [...PROTECTIONS].find(([, { content }]) => content === allowed) ?? [];
     return `Cannot set "${ALLOW_LOSS_CONFIG}=${allowed}" for topic "${name}": this value applies only to "${owner}"`;
   }

@@ -41,6 +41,8 @@ export class Maintenance {
   #wallMs: number;
   #monoMs: number;
   #carefulRuns = 0;
+  /** Monotonic time before which no compaction starts. */
+  #compactsFromMs = -Infinity;
 
   constructor(dependencies: MaintenanceDependencies) {
     this.#dependencies = dependencies;
@@ -78,6 +80,10 @@ export class Maintenance {
         this.#scheduleRetention();
       });
     }, false);
+  }
+
+  postponeCompaction(ms: number): void {
+    this.#compactsFromMs = this.#dependencies.io.clock.mono() + ms;
   }
 
   stop(): void {
@@ -128,6 +134,7 @@ export class Maintenance {
     await this.#dependencies.inspected();
     if (this.#stopped) return;
     const { io, settings, logs, checkpoint } = this.#dependencies;
+    if (io.clock.mono() < this.#compactsFromMs) return;
     const nowMs = io.clock.wall();
     const plans = [...logs()].flatMap((log) => planCompaction(log, nowMs) ?? []);
     if (plans.length === 0) return;

@@ -1,6 +1,6 @@
 /** Describes the records that the deletion of a topic, the deletion of records, or a change of settings loses. */
 import type { Call, Services } from "../../../broker/mod.ts";
-import { describeConfigs, type EffectiveSettings, lossOfSettings, type NodeSettings, resolveTopicConfig } from "../../../config/mod.ts";
+import { cleanupDefaults, effectiveSettings, lossOfSettings, resolveTopicConfig } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
 import { deletionProblem, type TopicImage } from "../../../state/mod.ts";
@@ -79,8 +79,11 @@ function lossesInTopic({ controller, nodeSettings }: Services, { name, operation
   const losses = new Map<TopicImage, string>();
   if (topic === undefined) return losses;
   for (const own of distinctOverrides(controller)) {
-    const defaults = topicDefaults(nodeSettings.withOverrides(own, image.configs("broker", "")));
-    const loss = lossOfSettings(effective(defaults, topic.configs), effective(defaults, changed(topic.configs, operations)));
+    const defaults = cleanupDefaults(nodeSettings.withOverrides(own, image.configs("broker", "")));
+    const loss = lossOfSettings(
+      effectiveSettings(defaults, topic.configs),
+      effectiveSettings(defaults, changed(topic.configs, operations)),
+    );
     if (loss !== null) losses.set(topic, loss);
   }
   return losses;
@@ -93,13 +96,13 @@ function lossesOfDefaults({ controller, nodeSettings }: Services, { name, operat
   const isOfAll = name === "";
   const losses = new Map<TopicImage, string>();
   for (const own of isOfAll ? distinctOverrides(controller) : [image.configs("broker", name)]) {
-    const before = topicDefaults(nodeSettings.withOverrides(own, ofAll));
-    const after = topicDefaults(
+    const before = cleanupDefaults(nodeSettings.withOverrides(own, ofAll));
+    const after = cleanupDefaults(
       isOfAll ? nodeSettings.withOverrides(own, changed(ofAll, operations)) : nodeSettings.withOverrides(changed(own, operations), ofAll),
     );
     if (before.entries().every(([setting, value]) => after.get(setting) === value)) continue;
     for (const topic of image.topics.values()) {
-      const loss = lossOfSettings(effective(before, topic.configs), effective(after, topic.configs));
+      const loss = lossOfSettings(effectiveSettings(before, topic.configs), effectiveSettings(after, topic.configs));
       if (loss !== null) losses.set(topic, loss);
     }
   }
@@ -110,16 +113,6 @@ function lossesOfDefaults({ controller, nodeSettings }: Services, { name, operat
 function distinctOverrides({ image }: Services["controller"]): readonly Overrides[] {
   const all = Array.from(image.brokers.keys(), (id) => image.configs("broker", String(id)));
   return [...new Map(all.map((own) => [JSON.stringify([...own]), own])).values()];
-}
-
-/** Returns the defaults of the topic settings. Leaves out those without an effect in Barnabas, because they delete nothing. */
-function topicDefaults(settings: NodeSettings): EffectiveSettings {
-  const rows = describeConfigs("topic", new Map(), settings).filter(({ noEffect }) => noEffect === null);
-  return new Map(rows.map(({ name, value }) => [name, value]));
-}
-
-function effective(defaults: EffectiveSettings, overrides: Overrides): EffectiveSettings {
-  return overrides.size === 0 ? defaults : new Map(defaults.entries().map(([name, value]) => [name, overrides.get(name) ?? value]));
 }
 
 function changed(overrides: Overrides, operations: SettingsChange["operations"]): Overrides {

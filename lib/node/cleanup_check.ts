@@ -12,23 +12,44 @@ import { SettingsRefused } from "./start_attempt.ts";
 
 const log = logOf("node");
 
-/** The words that both warnings have. */
+/** The words that all these warnings have. */
 export const CLEANUP_WARNING = "will delete records";
 
 /** Longest time for which a warning postpones compaction. Equals the default time until the first retention check. */
 const NOTICE_MS = 300_000;
 const NAMES_MAX = 10;
 
+interface Start {
+  readonly isBroker: boolean;
+  /** The topics of `--topic`. */
+  readonly topics: readonly Pick<TopicImage, "name" | "configs">[];
+}
+
 /**
  * Warns of the records that this node is about to delete, and refuses a new broker that would delete more than the others.
  * Call this before the broker registers. @throws {SettingsRefused}
  */
-export async function checkCleanup(services: Services, facts: FactCollector, isBroker: boolean): Promise<void> {
+export async function checkCleanup(services: Services, facts: FactCollector, { isBroker, topics }: Start): Promise<void> {
   const { controller: { image }, nodeId } = services;
   if (isBroker && !image.brokers.has(nodeId) && image.topics.size > 0) await refuseShorterRetention(services, facts);
   const checkMs = toNumberOrInfinity(services.settings.logRetentionCheckIntervalMs);
   if (checkMs !== Infinity) warnOfRetention(services, checkMs);
   warnOfCompaction(services, Math.min(checkMs, NOTICE_MS));
+  for (const topic of topics) warnOfIgnoredSettings(services, topic);
+}
+
+/** `--topic` leaves an existing topic unchanged, which then may keep fewer records than the flag says. */
+function warnOfIgnoredSettings({ controller, nodeSettings }: Services, { name, configs }: Start["topics"][number]): void {
+  const existing = controller.image.topics.get(name);
+  if (existing === undefined) return;
+  const actual = effectiveSettings(cleanupDefaults(nodeSettings), existing.configs);
+  const loss = lossOfSettings(effectiveSettings(actual, configs), actual);
+  if (loss === null) return;
+  log("warn", `--topic does not change an existing topic, whose own settings ${CLEANUP_WARNING}`, {
+    topic: name,
+    loss,
+    fix: `To keep them, run "barnabas topic alter ${name} --set NAME=VALUE"`,
+  });
 }
 
 /** Balancing moves partitions to a new broker by itself. The broker's retention then deletes their records on all replicas. */

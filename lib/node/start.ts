@@ -235,7 +235,8 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const { services, forwarding, history } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
-    if (options.checksCleanup) await attempt.unlessInterrupted(checkCleanup(services, facts, context.seat?.cluster.isBroker !== false));
+    const isBroker = context.seat?.cluster.isBroker !== false;
+    if (options.checksCleanup) await attempt.unlessInterrupted(checkCleanup(services, facts, { isBroker, topics: options.topics ?? [] }));
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
     await createBootTopics(context, core);

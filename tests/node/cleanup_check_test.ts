@@ -54,3 +54,15 @@ test("a start that turns on compaction for existing records warns, and postpones
   await restart();
   expect(lines.join()).not.toContain("will delete records");
 });
+
+test("a start warns if a topic keeps fewer records than --topic asks for", async () => {
+  using _clock = useSteadyClock();
+  const configs = new Map<string, string>();
+  await using cluster = await TestCluster.start({ nodes: 1, topics: [{ name: "orders", partitions: 1, configs }] });
+  const { lines } = collectLog();
+  cluster.checksCleanup = true;
+  configs.set("retention.ms", "-1");
+  await cluster.stop(1);
+  await cluster.start(1);
+  expect(lines.join()).toMatch(/--topic does not change an existing topic.*records older than 7 days/);
+});

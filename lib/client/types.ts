@@ -291,6 +291,7 @@ export interface ConsumerOptions extends ClientOptions {
   /**
    * Called when a partition cannot be fetched because of a retriable error: from a broker, a failed connection or a missing leader. The
    * consumer tries again and does not throw the error. `offset` is -1 if the position is not known yet.
+   * Also called with OFFSET_OUT_OF_RANGE after `autoOffsetReset` has replaced a position, for example because its records were deleted.
    */
   readonly onFetchRetry?: (error: KafkaError, at: TopicPartition & { readonly offset: number }) => void;
 }

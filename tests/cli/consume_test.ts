@@ -58,7 +58,18 @@ describe("barnabas consume", () => {
       };
       return context;
     });
-    expect(await runWith({ env, isReal: true, command }, "shrinking")).toMatchObject({ out: "b\nc\n", code: 0 });
+    expect(await runWith({ env, isReal: true, command }, "shrinking")).toMatchObject({
+      out: "b\nc\n",
+      error: expect.stringContaining("Unread records may have been deleted"),
+      code: 0,
+    });
+  });
+
+  test("prints the remaining records if retention has overtaken its group, also with --from latest", async () => {
+    await cli("produce", "overtaken", "a", "b", "c");
+    await cli("group", "reset-offsets", "slow", "--topic", "overtaken", "--to", "earliest", "--execute");
+    await cli("topic", "delete-records", "overtaken", "--before", "1", "--yes");
+    expect(await lines("overtaken", "--group", "slow", "--from", "latest")).toEqual(["b", "c"]);
   });
 
   test("prints all existing records, then exits", async () => {

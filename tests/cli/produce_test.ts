@@ -55,6 +55,10 @@ describe("barnabas produce", () => {
     expect((await cli({}, "produce", "unacknowledged", "v", "--acks", "0")).error).toStartWith("Sent 1 record. With --acks 0");
   });
 
+  test("refuses a flag that the format would ignore", async () => {
+    expect(await cli({}, "produce", "t", "a:b", "--format", "raw", "--key-separator", ":")).toMatchObject({ code: 64 });
+  });
+
   test("copies one topic to another", async () => {
     await cli(
       { input: '{"key":"k","value":"ü","headers":{"h":"1"}}\n{"valueBase64":"/w==","timestamp":5}\n' },

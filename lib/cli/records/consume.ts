@@ -155,11 +155,20 @@ async function alone(context: Context, admin: AdminApi, reading: Reading & { rea
     autoOffsetReset: "earliest",
     autoCommitIntervalMs: null,
     isolation,
-    onFetchRetry: reading.errors.onFetchRetry,
+    onFetchRetry: onFetchRetry(context, reading.errors, () => {}),
   });
   consumer.assign(open.map(({ partition }) => partition));
   await Promise.all(open.map(({ partition, start }) => consumer.seek(partition, start)));
   await read(context, consumer, reading, () => Promise.resolve(true), () => Promise.resolve());
+}
+
+/** Returns a callback that keeps the errors of fetches, and warns if records were deleted before they were read. */
+function onFetchRetry({ host }: Context, errors: FetchErrors, onGap: (partition: TopicPartition) => void): FetchErrors["onFetchRetry"] {
+  return (error, at) => {
+    if (error.error !== "OFFSET_OUT_OF_RANGE") return errors.onFetchRetry(error, at);
+    host.writeError(`Warning: ${error.message}. Unread records may have been deleted. Continuing with the oldest record\n`);
+    onGap(at);
+  };
 }
 
 const COMMIT_EVERY_MS = 5000;
@@ -202,7 +211,10 @@ async function asMember(
       setJoined(false);
       printer.takeFlushed();
     },
-    onFetchRetry: reading.errors.onFetchRetry,
+    onFetchRetry: onFetchRetry(context, reading.errors, (partition) => {
+      // With --from latest, the group would also skip the records that still exist.
+      if (reset === "latest") consumer.seek(partition, "earliest").catch((error: Error) => context.out.error(error.message));
+    }),
   });
   consumer.subscribe([...new Set(partitions.map(({ topic }) => topic))]);
   let committedAt = clock.mono();

@@ -85,6 +85,9 @@ With a schema, write each key or value as JSON, as "consume --decode" prints it.
   async run(context, { flags, args }) {
     if (flags.idempotent && flags.acks !== "all") throw new UsageError("--idempotent needs --acks all");
     if (args.values.length > 0 && flags.file.length > 0) throw new UsageError("Choose one of values and --file");
+    const hasLines = !["json", "kcat", "raw"].includes(flags.format);
+    const unused = (["key-separator", "null-value"] as const).find((flag) => flags[flag] !== null && !hasLines);
+    if (unused !== undefined) throw new UsageError(`--${unused} has no effect with --format ${flags.format}: leave it out`);
     const startedMs = context.io.clock.wall();
     const timestamp = flags.timestamp === null ? null : parseTime(flags.timestamp, startedMs);
     if (flags.timestamp !== null && timestamp === null) throw invalidTime("--timestamp", flags.timestamp, TIME_FORM);

@@ -6,7 +6,7 @@ import type { ConsumerSettings } from "./settings.ts";
 /** Calls `onFetchRetry` for each partition. If the callback throws, the next poll throws that error. */
 export function reportRetry(
   context: { readonly settings: ConsumerSettings; onError(error: unknown): void },
-  partitions: readonly AssignedPartition[],
+  partitions: readonly Pick<AssignedPartition, "topic" | "partition" | "fetchOffset">[],
   error: KafkaError,
 ): void {
   try {

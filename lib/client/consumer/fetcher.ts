@@ -257,7 +257,7 @@ export class Fetcher {
       // Ignore the error of a follower, because its log may have a different range (KIP-392). If records are buffered, reset the position
       // only after the application has read them.
       const hasUnread = partition.hasBuffered || partition.opened !== null;
-      if (!wasReplica && !hasUnread) this.#context.reset(partition, `offset ${target.fetchOffset} is outside its log`);
+      if (!wasReplica && !hasUnread) this.#reset(partition, target.fetchOffset);
       return this.#context.resolvePositions();
     }
     const { leaderId, leaderEpoch } = row.currentLeader;
@@ -272,6 +272,15 @@ export class Fetcher {
     const failure = failureOf(error, `fetch "${partition.topic}-${partition.partition}"`);
     if (!failure.retriable) this.#context.onError(failure);
     else reportRetry(this.#context, [partition], failure);
+  }
+
+  #reset(assigned: AssignedPartition, offset: number): void {
+    const { topic, partition } = assigned;
+    const why = `offset ${offset} is outside its log`;
+    this.#context.reset(assigned, why);
+    if (this.#context.settings.autoOffsetReset === "none") return;
+    const error = new KafkaError("OFFSET_OUT_OF_RANGE", `Cannot read "${topic}-${partition}": ${why}`);
+    reportRetry(this.#context, [{ topic, partition, fetchOffset: offset }], error);
   }
 
   #wakeIn(ms: number): void {

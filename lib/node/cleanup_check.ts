@@ -20,18 +20,18 @@ const NOTICE_MS = 300_000;
 const NAMES_MAX = 10;
 
 interface Start {
-  readonly isBroker: boolean;
+  /** Whether the node is a broker that has no partitions yet: a new one, or one that has lost its data. */
+  readonly isEmptyBroker: boolean;
   /** The topics of `--topic`. */
   readonly topics: readonly Pick<TopicImage, "name" | "configs">[];
 }
 
 /**
- * Warns of the records that this node is about to delete, and refuses a new broker that would delete more than the others.
+ * Warns of the records that this node is about to delete, and refuses an empty broker that would delete more than the others.
  * Call this before the broker registers. @throws {SettingsRefused}
  */
-export async function checkCleanup(services: Services, facts: FactCollector, { isBroker, topics }: Start): Promise<void> {
-  const { controller: { image }, nodeId } = services;
-  if (isBroker && !image.brokers.has(nodeId) && image.topics.size > 0) await refuseShorterRetention(services, facts);
+export async function checkCleanup(services: Services, facts: FactCollector, { isEmptyBroker, topics }: Start): Promise<void> {
+  if (isEmptyBroker && services.controller.image.topics.size > 0) await refuseShorterRetention(services, facts);
   const checkMs = toNumberOrInfinity(services.settings.logRetentionCheckIntervalMs);
   if (checkMs !== Infinity) warnOfRetention(services, checkMs);
   warnOfCompaction(services, Math.min(checkMs, NOTICE_MS));
@@ -52,7 +52,7 @@ function warnOfIgnoredSettings({ controller, nodeSettings }: Services, { name, c
   });
 }
 
-/** Balancing moves partitions to a new broker by itself. The broker's retention then deletes their records on all replicas. */
+/** An empty broker gets partitions by itself, and has no records to warn of yet. The broker's retention then deletes their records on all replicas. */
 async function refuseShorterRetention({ controller, nodeSettings }: Services, facts: FactCollector): Promise<void> {
   const others = cleanupDefaultsOf(await facts.collect());
   const own = cleanupDefaults(nodeSettings);

@@ -235,8 +235,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const { services, forwarding, history } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
-    const isBroker = context.seat?.cluster.isBroker !== false;
-    if (options.checksCleanup) await attempt.unlessInterrupted(checkCleanup(services, facts, { isBroker, topics: options.topics ?? [] }));
+    if (options.checksCleanup) await checkCleanupDefaults(context, core, services, facts);
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
     await createBootTopics(context, core);
@@ -531,6 +530,17 @@ function createServer(
   links?.incoming.serve(server);
   attempt.onFailure(() => server.stop(attempt.deadline));
   return { server, forwardingListeners };
+}
+
+function checkCleanupDefaults(
+  context: StartContext,
+  { controller, storage }: Core,
+  services: Services,
+  facts: FactCollector,
+): Promise<void> {
+  const { nodeId, seat, topics = [], attempt } = context;
+  const isEmpty = !controller.image.brokers.has(nodeId) || hasLostData(controller.image, nodeId, storage.identity.directoryId);
+  return attempt.unlessInterrupted(checkCleanup(services, facts, { isEmptyBroker: isEmpty && seat?.cluster.isBroker === true, topics }));
 }
 
 async function listen({ listeners, attempt, tls }: StartContext, server: KafkaServer): Promise<readonly BoundListener[]> {

@@ -29,6 +29,12 @@ test("a node that would keep fewer records than the others cannot join, and doct
   await cluster.start(2, FOR_EVER);
 
   await cluster.stop(2);
+  cluster.replaceDisk(2);
+  await expect(cluster.start(2)).rejects.toThrow("records older than 7 days");
+  cluster.kill(2);
+  await cluster.start(2, FOR_EVER);
+
+  await cluster.stop(2);
   const { adminAddress } = await cluster.start(2, { "admin.listener": "127.0.0.1:0" });
   const { out } = await runWith({ isReal: true }, "doctor", "--url", `127.0.0.1:${adminAddress!.port}`);
   expect(out).toContain("Fewer records are kept on node 2 than node 1: by default, records older than 7 days are deleted");

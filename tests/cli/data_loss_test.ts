@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { withoutUnit } from "../../lib/cli/framework/values.ts";
 import { Broker } from "../../mod.ts";
+import { createTopic } from "../node/orders.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
 import { clusterIdAt, runWith } from "./fake.ts";
@@ -117,6 +118,20 @@ test("doctor accepts a topic that has one replica on purpose", async () => {
   expect((await runAt(address, "doctor")).out).toContain("topic alter TOPIC --set allow.loss.of=only-replica");
   expect(await runAt(address, "topic alter t --set allow.loss.of=only-replica")).toMatchObject({ code: 0 });
   expect(await runAt(address, "doctor")).toMatchObject({ code: 0 });
+});
+
+test("topic move --wait fails if the move is cancelled", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" } });
+  await createTopic(cluster, "t", [[1]]);
+  await cluster.stop(3);
+  const address = cluster.bootstrapServers[0]!;
+  const waiting = Promise.withResolvers<void>();
+  const onError = (text: string) => void (text.includes("1 partition moving") && waiting.resolve());
+  const moved = runWith({ isReal: true, env: { BARNABAS_BOOTSTRAP: address }, onError }, "topic", "move", "t:0", "--to", "3", "--wait");
+  await waiting.promise;
+  expect(await runAt(address, "topic cancel-move t")).toMatchObject({ code: 0 });
+  expect(await moved).toMatchObject({ code: 1, error: expect.stringContaining("The move was cancelled for 1 partition: t-0") });
 });
 
 test("secrets init keeps a key and client properties of the user", async () => {

@@ -49,6 +49,8 @@ export interface World {
   readonly http?: HostProcess["getHttp"];
   /** Number of writes to standard output that succeed. Later ones fail with EPIPE. */
   readonly writesMax?: number;
+  /** Called with each write to standard error. */
+  readonly onError?: (text: string) => void;
   /** Receives a function that sends a signal to the process. */
   readonly onSignals?: (send: (signal: string) => void) => void;
 }
@@ -71,7 +73,10 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
     columns: () => 100,
     textWidth: (text) => text.length,
     writeOut: (text) => void (out += text),
-    writeError: (text) => void (error += text),
+    writeError: (text) => {
+      error += text;
+      world.onError?.(text);
+    },
     write: async (chunk) => {
       if (++writes > (world.writesMax ?? Infinity)) throw Object.assign(new Error("write EPIPE"), { code: "EPIPE" });
       out += typeof chunk === "string" ? chunk : decoder.decode(chunk);

@@ -58,7 +58,7 @@ test("changes by hand stay until the setting is removed, and never leave a major
   expect(quorum.observers).toMatchObject(
     [leader, 4].map((id) => ({ id, directoryId: controller.image.nodes.get(nodeId(id))!.directoryId })),
   );
-  expect(await run("cluster", "add-voter", leader)).toMatchObject({ code: 0, out: "The voters are 1, 2, 3" });
+  expect(await run("cluster", "add-voter", leader)).toMatchObject({ code: 0, out: "The voters are 1, 2, 3\n" });
 
   await cluster.stop(leader);
   const change = (id: number, isVoter: boolean) => controller.changeVoter(nodeId(id), isVoter, io.deadlines.in("test", 10_000));

@@ -24,7 +24,7 @@ const voterCommand = (isVoter: boolean, summary: string, does: string) => {
       const admin = await clients.admin();
       await admin.changeVoter(Number(args.node), isVoter);
       const voters = (await admin.describeQuorum()).voters.map((voter) => voter.id);
-      await out.result({ voters }, () => `The voters are ${voters.join(", ")}`);
+      await out.result({ voters }, () => `The voters are ${voters.join(", ")}\n`);
       out.note(`The cluster no longer chooses its voters by itself. To undo that: ${AUTOMATIC}`);
     },
   });

@@ -1,6 +1,7 @@
 /** `barnabas topic move`, `set-replicas`, `moves` and `cancel-move`: move partitions to other nodes. */
 import type { Responses } from "../../admin/mod.ts";
 import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
+import { listed } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
@@ -42,12 +43,17 @@ class Moves {
     return moves;
   }
 
-  /** Waits until none of the chosen moves is left. */
-  async wait(isChosen: (move: Move) => boolean): Promise<void> {
+  /** Waits until none of the chosen moves is left. Returns those that were running at first. */
+  async wait(isChosen: (move: Move) => boolean): Promise<readonly Move[]> {
     const { io, out } = this.#context;
+    let first: readonly Move[] | null = null;
     for (let reportAt = io.clock.mono() + POLL_MS;;) {
       const left = (await this.list(null)).filter(isChosen);
-      if (left.length === 0) return out.note("The moves have ended");
+      first ??= left;
+      if (left.length === 0) {
+        out.note("The moves have ended");
+        return first;
+      }
       if (io.clock.mono() >= reportAt) {
         out.note(progressOf(left));
         reportAt = io.clock.mono() + REPORT_MS;
@@ -65,12 +71,29 @@ class Moves {
     await out.result(results, () => results.length === 0 ? "Nothing to change\n" : lines.join("") + more);
     for (const row of results) if (row.problem !== null) out.error(`${nameOf(row)}: ${row.problem.detail}`);
     const names = new Set(accepted.map(nameOf));
-    if (waits) await this.wait((move) => names.has(nameOf(move)));
+    const cancelled = waits ? await this.#cancelled(await this.wait((move) => names.has(nameOf(move)))) : [];
+    if (cancelled.length > 0) throw new CommandFailed(`The move was cancelled for ${listed("partition", cancelled.map(nameOf))}`);
     if (accepted.length < results.length) throw new CommandFailed("");
+  }
+
+  /** Returns the ended moves whose partition has its former replicas. */
+  async #cancelled(moves: readonly Move[]): Promise<readonly Move[]> {
+    const replicas = new Map<string, string>();
+    for (const topic of new Set(moves.map(({ topic }) => topic))) {
+      const query = new URLSearchParams({ limit: "1000" });
+      for (let page: Responses.Topic | null = null; page?.nextCursor !== null;) {
+        if (page !== null) query.set("cursor", page.nextCursor);
+        page = await this.#http.json<Responses.Topic>(`/v1/topics/${encodeURIComponent(topic)}?${query}`, "partitions");
+        for (const one of page.partitions) replicas.set(nameOf({ topic, partition: one.partition }), setText(one.replicas));
+      }
+    }
+    return moves.filter((move) => setText(move.from) !== setText(move.to) && replicas.get(nameOf(move)) === setText(move.from));
   }
 }
 
 const nameOf = ({ topic, partition }: Pick<Move, "topic" | "partition">): string => `${topic}-${partition}`;
+
+const setText = (nodes: readonly number[]): string => nodes.toSorted((a, b) => a - b).join();
 
 function progressOf(moves: readonly Move[]): string {
   const sum = (name: "totalBytes" | "copiedBytes") => sizeText(moves.reduce((total, move) => total + move[name], 0));

@@ -7,16 +7,22 @@ import { unsupportedRule } from "./unsupported_settings.ts";
 
 /** Validates a new value for a setting. Returns an error message, or null if the change is allowed. */
 export function checkConfig(type: ConfigResourceType, name: string, value: string): string | null {
-  const known = settingsOf(type);
-  const setting = type === "broker" ? brokerSettingOf(name) : known.get(name);
+  const setting = settingOf(type, name);
   const rule = type === "broker" && !setting && !name.endsWith(".file") ? unsupportedRule(name) : null;
   if (rule) return `Cannot change "${name}": ${rule.why}`;
-  if (!setting) return `Unknown ${type} setting "${name}"${suggestion(name, known.keys())}`;
+  if (!setting) return unknownSetting(type, name);
   if (type === "broker" && (!setting.live || setting.name !== name)) {
     return `Cannot change "${name}" on a running broker: set it in the flags, the environment or the properties file, and restart`;
   }
   const parsed = parseValue(setting, value);
   return parsed.ok ? null : parsed.message;
+}
+
+const settingOf = (type: ConfigResourceType, name: string) => type === "broker" ? brokerSettingOf(name) : settingsOf(type).get(name);
+
+/** Returns an error message if there is no setting of this name, or null. */
+export function unknownSetting(type: ConfigResourceType, name: string): string | null {
+  return settingOf(type, name) ? null : `Unknown ${type} setting "${name}"${suggestion(name, settingsOf(type).keys())}`;
 }
 
 /** Checks that the settings of a resource do not contradict each other. Returns an error message, or null if they are consistent. */

@@ -1,6 +1,6 @@
 /** Public API of `config`: declarations, parsing and validation of all settings. */
 export { brokerChapters, type BrokerSettingName, brokerSettings, type BrokerValues } from "./broker_settings.ts";
-export { checkConfig, checkConfigs, listDefault } from "./check.ts";
+export { checkConfig, checkConfigs, listDefault, unknownSetting } from "./check.ts";
 export { clusterIdOf } from "./cluster_id.ts";
 export { CLEANUP_SETTINGS, cleanupDefaults, type EffectiveSettings, effectiveSettings, lossOfSettings } from "./data_loss.ts";
 export { type ConfigRow, describeConfigs, describeTopicConfigs, isDefault, noEffectIn } from "./describe.ts";

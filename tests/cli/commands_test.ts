@@ -345,14 +345,14 @@ describe("barnabas config", () => {
       return [ok(undefined)];
     };
     await runWith({ admin: { alterConfigs } }, "config", "set", "broker", "a=1", "b=", "--validate-only");
-    await runWith({ admin: { alterConfigs } }, "config", "unset", "group/x/y", "a");
+    await runWith({ admin: { alterConfigs } }, "config", "unset", "group/x/y", "consumer.session.timeout.ms");
     expect(asked).toEqual([
       [{
         resource: { type: "broker" },
         changes: [{ name: "a", operation: "set", value: "1" }, { name: "b", operation: "set", value: "" }],
       }],
       { validateOnly: true },
-      [{ resource: { type: "group", name: "x/y" }, changes: [{ name: "a", operation: "delete" }] }],
+      [{ resource: { type: "group", name: "x/y" }, changes: [{ name: "consumer.session.timeout.ms", operation: "delete" }] }],
       { validateOnly: false },
     ]);
   });

@@ -80,6 +80,12 @@ test.each<[string, string[]]>([
   expect(await runAt(broker.bootstrapServers, line)).toMatchObject({ code: 0 });
 });
 
+test("config unset does not report success for a misspelled setting", async () => {
+  await using broker = await brokerAfter([]);
+  const ended = await runAt(broker.bootstrapServers, "config unset topic/t retention.msec");
+  expect(ended).toMatchObject({ code: 1, error: expect.stringContaining('did you mean "retention.ms"') });
+});
+
 test("config set --append does not report the added item as the whole list", async () => {
   await using broker = await brokerAfter([]);
   const { out, error } = await runAt(broker.bootstrapServers, "config set topic/empty cleanup.policy=compact --append");

@@ -1,8 +1,9 @@
 /** Changes settings of several resources in one request, and reports the result of each. */
-import type { ConfigChange, ConfigResource } from "../../client/mod.ts";
+import type { AdminApi, ConfigChange, ConfigResource } from "../../client/mod.ts";
+import { unknownSetting } from "../../config/mod.ts";
 import { confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
-import { UsageError } from "../framework/exit.ts";
+import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { settle } from "../framework/outcomes.ts";
 import { lossOfChanges } from "./loss.ts";
 
@@ -31,6 +32,7 @@ export async function changeConfigs(
   validateOnly: boolean,
 ): Promise<void> {
   const admin = await context.clients.admin();
+  await refuseUnknownRemovals(admin, resources, changes);
   if (!validateOnly) await confirm(context, () => lossOfChanges(context, resources, changes));
   const done = await admin.alterConfigs(resources.map((resource) => ({ resource, changes })), { validateOnly });
   const what = changes.map(changeText).join(", ");
@@ -39,6 +41,21 @@ export async function changeConfigs(
     resources.flatMap((resource, row) => done[row] === undefined ? [] : [{ of: { resource: resourceText(resource) }, outcome: done[row] }]),
     ({ of }) => `${validateOnly ? "Would change" : "Changed"} ${of["resource"]}: ${what}`,
   );
+}
+
+/** A broker accepts the removal of any name, so a typo would report success and leave the setting. @throws {CommandFailed} */
+async function refuseUnknownRemovals(
+  admin: AdminApi,
+  resources: readonly ConfigResource[],
+  changes: readonly ConfigChange[],
+): Promise<void> {
+  for (const { name } of changes.filter(({ operation }) => operation === "delete")) {
+    const problem = unknownSetting(resources[0]!.type, name);
+    if (problem === null) continue;
+    // Another Kafka may have the setting.
+    const described = await admin.describeConfigs(resources);
+    if (described.every((one) => one.ok && !one.value.some((entry) => entry.name === name))) throw new CommandFailed(problem);
+  }
 }
 
 function changeText({ name, operation, value }: ConfigChange): string {

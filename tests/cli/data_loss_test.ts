@@ -4,6 +4,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { withoutUnit } from "../../lib/cli/framework/values.ts";
+import { STANDARD_AUTHORIZER } from "../../lib/config/mod.ts";
 import { Broker } from "../../mod.ts";
 import { createTopic } from "../node/orders.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -78,6 +79,15 @@ test.each<[string, string[]]>([
 ])("%s loses nothing after %j, and does not ask", async (line, before) => {
   await using broker = await brokerAfter(before);
   expect(await runAt(broker.bootstrapServers, line)).toMatchObject({ code: 0 });
+});
+
+test("config set broker asks a user from whom ACLs hide the topics", async () => {
+  const settings = { "authorizer.class.name": STANDARD_AUTHORIZER, "allow.everyone.if.no.acl.found": "true" };
+  await using broker = await Broker.start({ storage: "memory", topics: ["t"], settings });
+  await broker.produce("t", [{ value: "a" }]);
+  expect(await runAt(broker.bootstrapServers, "acl add bob topic/t --operation all")).toMatchObject({ code: 0 });
+  const asked = await runAt(broker.bootstrapServers, "config set broker log.retention.ms=1h");
+  expect(asked).toMatchObject({ code: 64, error: expect.stringContaining("may not see, this can delete records older than 1 hour") });
 });
 
 test("config unset does not report success for a misspelled setting", async () => {

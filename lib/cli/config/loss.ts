@@ -12,6 +12,9 @@ const INHERITED = (topicSettings as readonly Setting[]).flatMap(({ synonyms = []
 /** Sources of values, strongest first. */
 const SOURCES = ["topic", "dynamic-broker", "dynamic-default-broker", "static-broker", "default", "unknown"];
 
+/** Stands for the topics that ACLs hide from the user. No topic has this name. */
+const HIDDEN = "";
+
 type Loss = readonly [topic: string, records: string | null];
 
 /** Returns the question for the user, or null if the changes delete no records. @throws {KafkaError} if the settings are unknown. */
@@ -26,13 +29,16 @@ export async function lossOfChanges(
   const ofBrokers = await Promise.all(brokers.map((broker) => lossesOfDefaults(admin, broker, changes)));
   const losses = [...await lossesOfTopics(admin, topics, changes), ...ofBrokers.flat()].filter(([, records]) => records !== null);
   if (losses.length === 0) return null;
-  const counts = await recordCounts(context, losses.map(([topic]) => topic));
+  const visible = losses.filter(([topic]) => topic !== HIDDEN);
+  const counts = await recordCounts(context, visible.map(([topic]) => topic));
   // Changing an empty topic is like creating it with the new settings.
-  const withRecords = losses.filter(([topic]) => counts.get(topic) !== 0);
+  const withRecords = visible.filter(([topic]) => counts.get(topic) !== 0);
   const parts = Array.from(Map.groupBy(withRecords, ([, records]) => records), ([records, rows]) => {
     const names = [...new Set(rows.map(([topic]) => topic))];
     return `In ${listed("topic", names)}, with ${recordsText(names.map((name) => counts.get(name)))}, this can delete ${records}`;
   });
+  const hidden = losses.find(([topic]) => topic === HIDDEN);
+  if (hidden !== undefined) parts.push(`In any topics that this user may not see, this can delete ${hidden[1]}`);
   return parts.length === 0 ? null : `${parts.join(". ")}. Change the settings`;
 }
 
@@ -75,12 +81,13 @@ function overridesOf(entries: readonly ConfigEntry[], changes: readonly ConfigCh
 /** Checks each topic on each broker, because a topic or a broker may override the changed default. */
 async function lossesOfDefaults(admin: AdminApi, { name }: ConfigResource, changes: readonly ConfigChange[]): Promise<readonly Loss[]> {
   if (!changes.some((change) => INHERITED.includes(change.name))) return [];
-  const brokers = (await defaultsOfBrokers(admin, name)).map((outcome) => inheritedOf(valueOf(outcome)));
+  const brokers = (await defaultsOfBrokers(admin, name)).map((outcome) => valueOf(outcome));
+  const hasAcls = brokers.flat().some((entry) => entry.name === "authorizer.class.name" && Boolean(entry.value));
   const topics = await settingsOfTopics(admin, (await admin.listTopics({ internal: true })).map((topic) => topic.name));
   const source = name === undefined ? "dynamic-default-broker" : "dynamic-broker";
-  return brokers.flatMap((entries) => {
+  return brokers.map(inheritedOf).flatMap((entries) => {
     const [before, after] = [valuesAfter(entries, source, []), valuesAfter(entries, source, changes)];
-    return topics.map(([topic, ofTopic]): Loss => {
+    return [...topics, ...hasAcls ? [[HIDDEN, []] as const] : []].map(([topic, ofTopic]): Loss => {
       const overrides = overridesOf(ofTopic, []);
       return [topic, lossOfSettings(new Map([...before, ...overrides]), new Map([...after, ...overrides]))];
     });

@@ -4,7 +4,9 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { withoutUnit } from "../../lib/cli/framework/values.ts";
+import { STANDARD_AUTHORIZER } from "../../lib/config/mod.ts";
 import { Broker } from "../../mod.ts";
+import { createTopic } from "../node/orders.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
 import { clusterIdAt, runWith } from "./fake.ts";
@@ -79,6 +81,21 @@ test.each<[string, string[]]>([
   expect(await runAt(broker.bootstrapServers, line)).toMatchObject({ code: 0 });
 });
 
+test("config set broker asks a user from whom ACLs hide the topics", async () => {
+  const settings = { "authorizer.class.name": STANDARD_AUTHORIZER, "allow.everyone.if.no.acl.found": "true" };
+  await using broker = await Broker.start({ storage: "memory", topics: ["t"], settings });
+  await broker.produce("t", [{ value: "a" }]);
+  expect(await runAt(broker.bootstrapServers, "acl add bob topic/t --operation all")).toMatchObject({ code: 0 });
+  const asked = await runAt(broker.bootstrapServers, "config set broker log.retention.ms=1h");
+  expect(asked).toMatchObject({ code: 64, error: expect.stringContaining("may not see, this can delete records older than 1 hour") });
+});
+
+test("config unset does not report success for a misspelled setting", async () => {
+  await using broker = await brokerAfter([]);
+  const ended = await runAt(broker.bootstrapServers, "config unset topic/t retention.msec");
+  expect(ended).toMatchObject({ code: 1, error: expect.stringContaining('did you mean "retention.ms"') });
+});
+
 test("config set --append does not report the added item as the whole list", async () => {
   await using broker = await brokerAfter([]);
   const { out, error } = await runAt(broker.bootstrapServers, "config set topic/empty cleanup.policy=compact --append");
@@ -96,6 +113,41 @@ test.each(["topic move t:0 --to 3", "topic set-replicas t --to 1"])("%s asks bef
   expect(replicas()).toHaveLength(3);
   expect(await runAt(address, `${line} --wait`, "y")).toMatchObject({ code: 0 });
   expect(replicas()).toHaveLength(1);
+});
+
+test("topic alter --unset asks if any broker has a shorter default, whichever broker describes the topic", async () => {
+  using _clock = useSteadyClock();
+  const topics = [{ name: "t", partitions: 1, configs: new Map([["retention.ms", "-1"]]) }];
+  await using cluster = await TestCluster.start({ topics, settingsOf: (id) => ({ "log.retention.hours": id === 2 ? "1" : "-1" }) });
+  expect(await runAt(cluster.bootstrapServers[0]!, "produce t a")).toMatchObject({ code: 0 });
+  for (const address of cluster.bootstrapServers) {
+    const asked = await runAt(address, "topic alter t --unset retention.ms");
+    expect(asked).toMatchObject({ code: 64, error: expect.stringContaining("records older than 1 hour") });
+  }
+});
+
+test("doctor accepts a topic that has one replica on purpose", async () => {
+  using _clock = useSteadyClock();
+  const topics = [{ name: "t", partitions: 1, replicationFactor: 1, configs: new Map() }];
+  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" }, topics });
+  const address = String(cluster.bootstrapServers);
+  expect((await runAt(address, "doctor")).out).toContain("topic alter TOPIC --set allow.loss.of=only-replica");
+  expect(await runAt(address, "topic alter t --set allow.loss.of=only-replica")).toMatchObject({ code: 0 });
+  expect(await runAt(address, "doctor")).toMatchObject({ code: 0 });
+});
+
+test("topic move --wait fails if the move is cancelled", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" } });
+  await createTopic(cluster, "t", [[1]]);
+  await cluster.stop(3);
+  const address = cluster.bootstrapServers[0]!;
+  const waiting = Promise.withResolvers<void>();
+  const onError = (text: string) => void (text.includes("1 partition moving") && waiting.resolve());
+  const moved = runWith({ isReal: true, env: { BARNABAS_BOOTSTRAP: address }, onError }, "topic", "move", "t:0", "--to", "3", "--wait");
+  await waiting.promise;
+  expect(await runAt(address, "topic cancel-move t")).toMatchObject({ code: 0 });
+  expect(await moved).toMatchObject({ code: 1, error: expect.stringContaining("The move was cancelled for 1 partition: t-0") });
 });
 
 test("secrets init keeps a key and client properties of the user", async () => {

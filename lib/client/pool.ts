@@ -105,8 +105,12 @@ class Pool implements Cluster {
     return await (await this.#channelFor(target, { deadline })).featureLevel(name, deadline);
   }
 
-  nodes(deadline: Deadline): Promise<readonly ClusterNode[]> {
-    return this.#metadata.nodes(deadline);
+  async nodes(deadline: Deadline): Promise<readonly ClusterNode[]> {
+    const nodes = await this.#metadata.nodes(deadline);
+    if (nodes.length > 0) return nodes;
+    // All brokers are fenced. A caller that asks each broker would take the empty result for the answer of the cluster.
+    this.forgetNodes();
+    throw new KafkaError("LEADER_NOT_AVAILABLE", "Cannot find a broker: none is available at the moment");
   }
 
   clusterId(deadline: Deadline): Promise<string | null> {

@@ -103,7 +103,7 @@ export interface Cluster extends AsyncDisposable {
   versionOf(target: Target, api: Api<unknown, never, never, unknown>, deadline: Deadline): Promise<number | null>;
   /** Returns the finalized level of a feature (KIP-584), or 0 if the cluster does not have it. @throws {KafkaError} */
   featureLevel(target: Target, name: string, deadline: Deadline): Promise<number>;
-  /** Returns all brokers of the cluster from the cache. Reloads the cache if it is old. */
+  /** Returns the available brokers from the cache. Reloads the cache if it is old. @throws {KafkaError} (retriable) if there is none. */
   nodes(deadline: Deadline): Promise<readonly ClusterNode[]>;
   clusterId(deadline: Deadline): Promise<string | null>;
   /** Returns the metadata of each topic, or an error if it cannot be loaded. Refreshes missing and stale cache entries with one request. */

@@ -1,9 +1,10 @@
-/** Lists of groups and transactions while coordinators fail, on three real nodes in this process. */
+/** Lists of groups and transactions while coordinators fail. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { Admin } from "../../mod.ts";
-import { errorName, ListGroups, ListTransactions } from "../../lib/protocol/mod.ts";
+import { errorName, ListGroups, ListTransactions, Metadata } from "../../lib/protocol/mod.ts";
 import { TestClient } from "../node/client.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { ScriptedBroker } from "./scripted_broker.ts";
 
 setDefaultTimeout(60_000);
 
@@ -29,4 +30,20 @@ test("a node that cannot catch up on the metadata returns an error instead of a 
   cluster.node(1).controller.current = () => Promise.resolve(false);
   const replies = [await client.call(ListGroups, {}), await client.call(ListTransactions, { stateFilters: [], producerIdFilters: [] })];
   expect(replies.map(({ errorCode }) => errorName(errorCode))).toEqual(["COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS"]);
+});
+
+test("listGroups() waits while all brokers are fenced, instead of returning an empty list", async () => {
+  let emptyReplies = 0;
+  using broker = await ScriptedBroker.start((asked, broker) => {
+    if (asked.api === ListGroups) {
+      return broker.reply(asked, {
+        errorCode: 0,
+        groups: [{ groupId: "g", protocolType: "consumer", groupState: "Empty", groupType: "classic" }],
+      });
+    }
+    if (asked.api !== Metadata || emptyReplies++ >= 6) return undefined;
+    return broker.reply(asked, { brokers: [], clusterId: "c", controllerId: -1, topics: [] });
+  });
+  await using admin = await Admin.connect({ bootstrapServers: broker.address, retryBackoffMs: 1 });
+  expect(await admin.listGroups()).toMatchObject([{ groupId: "g" }]);
 });

@@ -396,3 +396,20 @@ test("a restore names and skips the quotas, ACLs and settings that only Apache K
     values: { producer_byte_rate: 9 },
   }]);
 });
+
+test.each([
+  ["a denial", ["ANONYMOUS topic/* --operation all", "ANONYMOUS topic/ord* --operation describe --deny"]],
+  ["a permission for other topics only", ["ANONYMOUS topic/small --operation all"]],
+])("a backup fails if %s hides a topic from its user", async (_, acls) => {
+  const secured = { "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer" };
+  await using broker = await startBroker({
+    topics: ["orders", "small"],
+    settings: { ...secured, "allow.everyone.if.no.acl.found": "true" },
+  });
+  expect(await cli(broker, "backup", newDirectory())).toMatchObject({ code: 0 });
+  for (const acl of [...acls, "bob topic/* --operation read"]) {
+    expect(await cli(broker, "acl", "add", ...acl.split(" "))).toMatchObject({ code: 0 });
+  }
+  expect(await cli(broker, "backup", newDirectory())).toMatchObject({ code: 1, out: expect.stringContaining("may lack topics") });
+  expect(await cli(broker, "backup", newDirectory(), "--topic", "small")).toMatchObject({ code: 0 });
+});

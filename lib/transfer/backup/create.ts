@@ -4,7 +4,7 @@ import { IoFailed } from "../../io/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import { exportUsers } from "../copy/access.ts";
 import { readGroups, withinRecords } from "../copy/groups.ts";
-import { openSession, type Session, withNames } from "../copy/session.ts";
+import { brokersOf, openSession, type Session, withNames } from "../copy/session.ts";
 import { clusterEntries, ownSettings } from "../copy/settings.ts";
 import { isCompacted, replicationFactorOf, type TopicSettings, topicSettingsOf } from "../copy/topics.ts";
 import { sumOf, TransferFailed, valueOf } from "../copy/types.ts";
@@ -15,6 +15,8 @@ import { type BackupResult, type ClusterBackup, type Manifest, NO_CLUSTER_PARTS,
 import { type CopiedPartition, copyPartition, type Range, rangesOf, type Run } from "./partition.ts";
 
 const DISK_FULL = ["ENOSPC", "EDQUOT"];
+/** A valid name that stands for the topics without ACLs of their own. */
+const ANY_OTHER_TOPIC = "-";
 
 export interface BackupOptions {
   /** Limits the backup to these topics and their group offsets. Empty for the whole cluster. */
@@ -76,7 +78,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
 }
 
 async function copyCluster(run: Run, names: readonly string[], earlier: readonly Manifest[]) {
-  const { cluster, requests, admin, work, notes } = run;
+  const { admin, work, notes } = run;
   work.begin("preparing");
   // Offsets are read before the records, so that consumers repeat records after a restore and never skip any.
   const groups = await readGroups(run, names.length === 0);
@@ -91,6 +93,7 @@ async function copyCluster(run: Run, names: readonly string[], earlier: readonly
     isDeleted: false,
   }));
   const parts = names.length === 0 ? await readClusterParts(run) : NO_CLUSTER_PARTS;
+  if (names.length === 0) await noteHiddenTopics(run, parts.acls);
   await work.map(plans, (plan) => prepare(run, plan));
 
   const newOffsets = ({ ranges, previous }: Plan) =>
@@ -106,10 +109,19 @@ async function copyCluster(run: Run, names: readonly string[], earlier: readonly
   if (names.length > 0 && deleted.length > 0) throw new TransferFailed(withNames("Cannot back up topics that were just deleted", deleted));
   notes.add("These topics were deleted during the backup", deleted);
   const replicas = new Set(all.flatMap(({ partitions }) => partitions.flatMap(({ replicas }) => replicas)));
-  const isSingleNode = replicas.size <= 1 && (await cluster.nodes(requests.deadline("find the brokers"))).length === 1;
+  const isSingleNode = replicas.size <= 1 && (await brokersOf(run)).length === 1;
   const topics = plans.filter(({ isDeleted }) => !isDeleted).map((plan) => topicOf(run, plan, isSingleNode));
   const byName = new Map(topics.map(({ name, partitions }) => [name, partitions]));
   return { topics, groups: withinRecords(groups, ({ topic, partition }) => byName.get(topic)?.[partition]?.endOffset), cluster: parts };
+}
+
+/** A list of topics silently lacks those that ACLs hide. A request by name is refused instead, even if the topic does not exist. */
+async function noteHiddenTopics({ admin, notes }: Session, acls: ClusterBackup["acls"]): Promise<void> {
+  const named = acls.flatMap(({ resourceType, resourceName }) => resourceType === "topic" && resourceName !== "*" ? [resourceName] : []);
+  const outcomes = await admin.describeTopics([...new Set([ANY_OTHER_TOPIC, ...named])]);
+  const hasHidden = outcomes.values().some((outcome) => !outcome.ok && outcome.error.error === "TOPIC_AUTHORIZATION_FAILED");
+  if (!hasHidden) return;
+  notes.leaveOut("The backup may lack topics: its user may not describe all of them. Use a super user, or choose topics with --topic");
 }
 
 function chosenTopics(all: readonly TopicView[], names: readonly string[]): readonly TopicView[] {

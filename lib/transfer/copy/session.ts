@@ -19,6 +19,12 @@ export function openSession(io: Io, cluster: Cluster, work: Work, notes = new No
   return { io, cluster, admin: openAdmin(io, cluster.options, cluster), requests: new AdminContext(io, cluster), work, notes };
 }
 
+/** Returns the available brokers, and waits while there is none. @throws {KafkaError} */
+export function brokersOf({ cluster, requests }: Session): ReturnType<Cluster["nodes"]> {
+  const deadline = requests.deadline("find the brokers");
+  return cluster.retry(deadline, () => cluster.nodes(deadline));
+}
+
 /** Sentences about what was left out or adapted. */
 export class Notes {
   /** Names of topics, partitions or groups, by the sentence that applies to them. */

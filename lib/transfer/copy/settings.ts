@@ -1,7 +1,7 @@
 /** Reads the settings of topics, groups and the cluster, and sets them as far as the target accepts them. */
 import { type ConfigChange, type ConfigEntry, type ConfigResource, KafkaError } from "../../client/mod.ts";
 import { MIN_IN_SYNC_CONFIG } from "../../protocol/mod.ts";
-import type { Session } from "./session.ts";
+import { brokersOf, type Session } from "./session.ts";
 import { type Settings, valueOf } from "./types.ts";
 
 /**
@@ -25,9 +25,9 @@ export const settingChanges = (settings: Settings): readonly ConfigChange[] =>
 export const textOf = ({ name, value = "" }: ConfigChange): string => `${name}=${value}`;
 
 /** Returns the settings that were set for the whole cluster, and the effective settings of one node. */
-export async function clusterEntries({ cluster, admin, requests }: Session) {
-  const [node] = await cluster.nodes(requests.deadline("find the brokers"));
-  const rows = await admin.describeConfigs([{ type: "broker" }, { type: "broker", name: String(node!.id) }]);
+export async function clusterEntries(session: Session) {
+  const [node] = await brokersOf(session);
+  const rows = await session.admin.describeConfigs([{ type: "broker" }, { type: "broker", name: String(node!.id) }]);
   const [shared, ofNode] = [valueOf(rows[0]!), valueOf(rows[1]!)];
   // Every cluster reports this setting, also if no user has set it.
   const otherwise = ofNode.find(({ name }) => name === MIN_IN_SYNC_CONFIG)?.synonyms.find(({ source }) => !source.startsWith("dynamic"));

@@ -15,7 +15,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   upgrade: [],
   elastic: [1798525070508, 1798545916910],
   registry: [],
-  transfer: [44, 1798550524078],
+  transfer: [44, 1798550524078, 1798553810023],
   handover: [1000004],
   failover: [1798274987121, 1798318801380, 5271],
   unclean: [53, 82, 1798352134290, 1161, 1857, 2612],

@@ -413,3 +413,31 @@ test.each([
   expect(await cli(broker, "backup", newDirectory())).toMatchObject({ code: 1, out: expect.stringContaining("may lack topics") });
   expect(await cli(broker, "backup", newDirectory(), "--topic", "small")).toMatchObject({ code: 0 });
 });
+
+test("a compacted copy that has only gaps is not continued from a new topic with records at these offsets", async () => {
+  const compacted = { partitions: 1, configs: { "cleanup.policy": "compact" } };
+  await using source = await startBroker({ topics: [{ name: "orders", ...compacted }] });
+  await using mirrored = await startBroker();
+  await using restored = await startBroker();
+  const directory = newDirectory();
+  const restore = async () => {
+    expect(await cli(source, "backup", directory)).toMatchObject({ code: 0 });
+    return await cli(restored, "restore", directory);
+  };
+  await using producer = await Producer.connect({ ...at(source), transactionalId: "writer" });
+  const aborted = producer.transaction(async (open) => {
+    await open.send({ topic: "orders", key: "a", value: "a" });
+    throw new Error("abort");
+  });
+  await expect(aborted).rejects.toThrow("abort");
+  // A producer gets this id only after the marker of the abort is written.
+  await withAdmin(source, (admin) => admin.fenceProducers(["writer"]));
+  expect(await mirror(source, mirrored)).toMatchObject({ code: 0 });
+  expect(await restore()).toMatchObject({ code: 0 });
+
+  await source.deleteTopic("orders");
+  await source.createTopic("orders", compacted);
+  await produce(source, "orders", ["x", "y", "z"]);
+  expect(await mirror(source, mirrored)).toMatchObject(failure("the key at offset 0 differs"));
+  expect(await restore()).toMatchObject(failure("the key at offset 0 differs"));
+});

@@ -178,7 +178,7 @@ const asMap = (settings: Settings) => new Map(Object.entries(settings));
 async function checkedRange({ requests }: Session, { name, topicId }: TopicView, partition: number, original: Original): Promise<Imported> {
   const place = { topic: name, topicId, partition };
   const range = await importedRange(requests, place, original);
-  const mayDiffer = original.isCompacted && range.hasRecords;
+  const mayDiffer = original.isCompacted && range.endOffset > range.startOffset;
   const offset = mayDiffer ? await differingKeyIn(logOf(requests, place, range.startOffset, range.endOffset), original.log) : null;
   if (offset === null) return range;
   throw new TransferFailed(

@@ -56,7 +56,8 @@ async function compare(round: Round, topic: MirroredTopic, copy: Copy, position:
   if (continuation === "unknown") {
     round.notes.add("Continued without a comparison, because the source no longer has the target's last records", [nameOf(copy)]);
   }
-  Object.assign(copy, { position, anchor, mayMissTombstones: tail.lastBatch !== null });
+  // Also a copy that has only gaps can differ: a new topic of the same name may have records at these offsets.
+  Object.assign(copy, { position, anchor, mayMissTombstones: position > tail.startOffset });
 }
 
 /** Stops the copies of compacted topics that have reached the end of the source, but differ from it in a key. */

@@ -9,7 +9,7 @@ import { executable } from "../compat/support/broker.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { checkTopic } from "./cluster/check.ts";
 import { type Client, librdkafkaProducer, type Place } from "./cluster/clients.ts";
-import { allInSync, createTopic } from "./cluster/metadata.ts";
+import { allInSync, allVote, createTopic } from "./cluster/metadata.ts";
 import { BarnabasCluster, NODES } from "./cluster/nodes.ts";
 
 setDefaultTimeout(120_000);
@@ -131,6 +131,8 @@ test("the last node is rescued, and has all acknowledged records", async () => {
   expect(await checkTopic(place, producer.progress)).toMatchObject(INTACT);
   await start([2, 3]);
   await allInSync(cluster, [place.topic]);
+  // The rescued node is the only voter at first.
+  await allVote(cluster);
   await end([1], "SIGTERM");
   expect(await checkTopic(place, producer.progress)).toMatchObject(INTACT);
 });

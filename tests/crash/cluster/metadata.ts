@@ -80,13 +80,31 @@ export async function allInSync(cluster: Cluster, topics: readonly string[]): Pr
   }
 }
 
+interface Quorum {
+  readonly leaderId: number;
+  readonly highWatermark: number;
+  readonly currentVoters: readonly { readonly logEndOffset: number }[];
+}
+
+async function quorumOf(cluster: Cluster): Promise<Quorum> {
+  const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
+  const reply = await ask<{ topics: { partitions: Quorum[] }[] }>(cluster.address(1), DescribeQuorum, 1, { topics });
+  return reply.topics[0]!.partitions[0]!;
+}
+
 /** Returns the id of the controller. */
 export async function metadataLeader(cluster: Cluster): Promise<number> {
-  const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
   return await eventually("the controller", async () => {
-    const reply = await ask<{ topics: { partitions: { leaderId: number }[] }[] }>(cluster.address(1), DescribeQuorum, 1, { topics });
-    const { leaderId } = reply.topics[0]!.partitions[0]!;
+    const { leaderId } = await quorumOf(cluster);
     return leaderId > 0 ? leaderId : null;
+  });
+}
+
+/** Waits until all three nodes vote and have the whole metadata log, so that any one of them may stop. */
+export async function allVote(cluster: Cluster): Promise<void> {
+  await eventually("three voters", async () => {
+    const { highWatermark, currentVoters } = await quorumOf(cluster);
+    return currentVoters.filter(({ logEndOffset }) => logEndOffset === highWatermark).length === 3 ? true : null;
   });
 }
 

@@ -49,7 +49,7 @@ const UNREAD = {
   start: 0,
   stableEnd: 0,
   end: 0,
-  mayMissTombstones: false,
+  needsKeyCheck: false,
   servedAt: 0,
   failure: null,
 };

@@ -57,13 +57,13 @@ async function compare(round: Round, topic: MirroredTopic, copy: Copy, position:
     round.notes.add("Continued without a comparison, because the source no longer has the target's last records", [nameOf(copy)]);
   }
   // Also a copy that has only gaps can differ: a new topic of the same name may have records at these offsets.
-  Object.assign(copy, { position, anchor, mayMissTombstones: position > tail.startOffset });
+  Object.assign(copy, { position, anchor, needsKeyCheck: position > tail.startOffset });
 }
 
 /** Stops the copies of compacted topics that have reached the end of the source, but differ from it in a key. */
 export async function checkKeys(round: Round, topics: readonly MirroredTopic[], located: ReadonlySet<Copy>): Promise<void> {
   const due = copiesOf(topics.filter(({ settings, isReady }) => isReady && isCompacted(settings))).filter(({ copy }) =>
-    located.has(copy) && copy.mayMissTombstones && copy.position !== null && copy.position >= copy.stableEnd
+    located.has(copy) && copy.needsKeyCheck && copy.position !== null && copy.position >= copy.stableEnd
   );
   await attemptEach(round, due, async ({ topic, copy }) => {
     const position = copy.position!;
@@ -73,6 +73,6 @@ export async function checkKeys(round: Round, topics: readonly MirroredTopic[], 
     const offset = await differingKeyIn(copied, original) === null ? null : await differingKeyIn(copied, original);
     const causes = "its tombstone expired before it was copied, or the source has lost records";
     if (offset !== null) stop(copy, `the key at offset ${offset} differs from the source, because ${causes}`);
-    copy.mayMissTombstones = false;
+    copy.needsKeyCheck = false;
   });
 }

@@ -127,7 +127,7 @@ async function store(round: Round, copy: Copy, row: Fetched): Promise<boolean | 
   const fetched = { startOffset, endOffset: part.endOffset, chunksFrom: () => [joined(part.chunks)] };
   // Only a new copy takes over the log start, so that the mirror never deletes records.
   const logStartOffset = from === 0 ? copy.start : 0;
-  copy.mayMissTombstones ||= part.isCompacted && from > 0;
+  copy.needsKeyCheck ||= part.isCompacted && from > 0;
   // If an append fails, the next round compares the target with the source again.
   copy.position = null;
   let offset = from;

@@ -18,8 +18,8 @@ export interface Copy extends Place {
   start: number;
   stableEnd: number;
   end: number;
-  /** Whether compaction may have removed a tombstone in the source before it was copied. */
-  mayMissTombstones: boolean;
+  /** Whether compaction may hide a difference from the source, such as a tombstone that expired before it was copied. */
+  needsKeyCheck: boolean;
   /** Monotonic time of the last append. The partitions that have waited longest are fetched first. */
   servedAt: number;
   /** The reason why the copy has stopped, or null. */

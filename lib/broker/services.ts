@@ -2,7 +2,7 @@
 import type { Controller } from "../controller/types.ts";
 import type { MarkerWriter, TransactionCoordinator } from "../coordinator/mod.ts";
 import type { GroupCoordinator } from "../coordinator/types.ts";
-import type { Io } from "../io/io.ts";
+import type { Io, MemoryBudget } from "../io/mod.ts";
 import type { NodeId } from "../protocol/ids.ts";
 import type { Partitions } from "../replication/types.ts";
 import type { Storage } from "../storage/types.ts";
@@ -25,6 +25,7 @@ import type { Traffic } from "./traffic.ts";
 
 export interface Services {
   readonly io: Io;
+  readonly memory: MemoryBudget;
   readonly nodeId: NodeId;
   /** Current broker settings. Their values can change while the broker runs. */
   readonly settings: BrokerSettings;

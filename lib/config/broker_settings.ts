@@ -380,6 +380,10 @@ const writeAheadLog = [
 ] as const;
 
 const memory = [
+  long("memory.limit.bytes", -1, "Memory that the node may use; -1 is the limit of its container, or else the memory of the machine", {
+    min: -1,
+    ...own,
+  }),
   long("memory.soft.limit.bytes", 160 << 20, "Resident memory above which garbage collection runs early; 0 disables this", {
     min: 0,
     ...own,

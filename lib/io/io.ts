@@ -20,6 +20,8 @@ export interface Io {
   readonly net: Net;
   readonly cpu: Cpu;
   readonly deadlines: Deadlines;
+  /** The memory limit of the container, or else the memory of the machine. Absent if unknown. */
+  readonly memoryBytes?: number;
   /**
    * Reports that the node cannot continue safely, for example after a failed fsync. Stops the node. If the process runs only this broker,
    * the process exits.

@@ -3,11 +3,16 @@ import { type NodeId, toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
 import type { BrokerLimits } from "../broker/mod.ts";
 import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
 import { type ControllerSettings, loneController, metadataRules, type RaftDriverSettings, raftSettingsFor } from "../controller/mod.ts";
+import type { Io } from "../io/mod.ts";
 import type { RoundTrips } from "../peers/mod.ts";
 import { VERSION_LEVEL_MAX } from "../state/mod.ts";
 import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { VERSION } from "../version.ts";
+
+/** Returns the memory in bytes that the node may use, or Infinity if neither a setting nor the system tells. */
+export const memoryLimit = ({ memoryLimitBytes }: BrokerSettings, io: Pick<Io, "memoryBytes">): number =>
+  memoryLimitBytes < 0 ? io.memoryBytes ?? Infinity : toNumberOrInfinity(memoryLimitBytes);
 
 export function storageSettings(settings: BrokerSettings, inMemory: boolean): StorageSettings {
   return {

@@ -71,7 +71,7 @@ import {
   openController,
 } from "../controller/mod.ts";
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "../coordinator/mod.ts";
-import { type Address, type Deadline, InvalidCredentials, type Io } from "../io/mod.ts";
+import { type Address, type Deadline, InvalidCredentials, type Io, MemoryBudget } from "../io/mod.ts";
 import type { ClusterList } from "../peers/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
 import { type RegistryServices, SchemaCheck, SchemaLog, SchemaParser, schemaTopic } from "../registry/mod.ts";
@@ -90,6 +90,7 @@ import {
   controllerSettings,
   kafkaLimits,
   levelSettings,
+  memoryLimit,
   type RaftTuning,
   storageSettings,
 } from "./settings.ts";
@@ -220,7 +221,8 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     options.interrupted,
   );
   try {
-    const early: EarlyContext = { ...options, ...plan, attempt, tls: new NodeTls(options.io, options.config) };
+    const memory = new MemoryBudget(memoryLimit(plan.settings, options.io), options.io.deadlines);
+    const early: EarlyContext = { ...options, ...plan, attempt, memory, tls: new NodeTls(options.io, options.config) };
     await loadCertificates(early);
     const facts = new FactCollector(early.io, early.settings);
     const http = await openHttpListeners(early, facts);
@@ -275,7 +277,7 @@ interface Plan {
 }
 
 /** The argument of the steps before the node knows its id. */
-type EarlyContext = NodeOptions & Plan & { readonly attempt: StartAttempt; readonly tls: NodeTls };
+type EarlyContext = NodeOptions & Plan & { readonly attempt: StartAttempt; readonly memory: MemoryBudget; readonly tls: NodeTls };
 
 /** The first argument of each later step of the start. `seat` is null for a single node. */
 type StartContext = EarlyContext & { readonly nodeId: NodeId; readonly seat: Seat | null };
@@ -493,6 +495,7 @@ function createBroker(
       ...FETCH_SESSION_LIMITS,
       slots: settings.maxIncrementalFetchSessionCacheSlots,
     }),
+    memory: context.memory,
     fetchBudget: new FetchBudget(io.deadlines),
     delayedFetches: new DelayedFetches(io.deadlines),
     advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),

@@ -38,6 +38,7 @@ export function createRealIo({ onFatal, residentSoftLimitBytes = 0 }: RealIoOpti
     net: createRealNet(deadlines, relief),
     cpu: createCpu(deadlines),
     deadlines,
+    memoryBytes: process.constrainedMemory() || Infinity,
     fatal: onFatal,
     ...relief === null ? {} : { onIdle: relief.onIdle },
     coveragePoint() {},

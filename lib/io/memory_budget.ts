@@ -1,0 +1,50 @@
+/**
+ * Divides the memory of a node into one share for each kind of work that callers can cause (docs/decisions/73_memory_budget.md). A full
+ * share slows down only its own kind of work. The rest of the memory is for the runtime, storage, metadata and garbage.
+ */
+import type { Deadlines } from "./deadline.ts";
+import { MemoryPool } from "./memory_pool.ts";
+
+const MIB = 1024 * 1024;
+
+/** Each share is a fraction of the node's memory, up to a size beyond which more memory does not help. */
+const SHARES = {
+  /** Kafka requests, from their first byte until they are handled. */
+  requests: { fraction: 1 / 8, bytesMax: 256 * MIB },
+  /** Kafka responses that wait for their sockets. */
+  responses: { fraction: 3 / 32, bytesMax: 96 * MIB },
+  /** Messages of Kafka connections that have not logged in. */
+  logins: { fraction: 1 / 128, bytesMax: 4 * MIB },
+  /** Bodies of HTTP requests, and the values that are parsed from them. */
+  httpBodies: { fraction: 3 / 64, bytesMax: 128 * MIB },
+  /** Records that HTTP requests read, search or tail. */
+  searches: { fraction: 1 / 16, bytesMax: 128 * MIB },
+  /** Registered schemas, and the caches of parsed ones. */
+  registry: { fraction: 1 / 16, bytesMax: 256 * MIB },
+} as const;
+
+export type MemoryUse = keyof typeof SHARES;
+
+/** Returns the size in bytes of one share of a node that has `limitBytes` of memory, which may be Infinity. */
+export function memoryShare(use: MemoryUse, limitBytes: number): number {
+  const { fraction, bytesMax } = SHARES[use];
+  return Math.min(bytesMax, Math.floor(limitBytes * fraction));
+}
+
+export class MemoryBudget {
+  /** All memory that the node may use. Infinity if it is unknown. */
+  readonly limitBytes: number;
+  readonly httpBodies: MemoryPool;
+  readonly searches: MemoryPool;
+
+  constructor(limitBytes: number, deadlines: Deadlines) {
+    this.limitBytes = limitBytes;
+    this.httpBodies = new MemoryPool(this.shareOf("httpBodies"), deadlines);
+    this.searches = new MemoryPool(this.shareOf("searches"), deadlines);
+  }
+
+  /** Returns the size of a share in bytes. */
+  shareOf(use: MemoryUse): number {
+    return memoryShare(use, this.limitBytes);
+  }
+}

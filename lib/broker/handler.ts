@@ -13,6 +13,9 @@ import type { UnansweredAppends } from "./produce/unanswered_appends.ts";
 
 export { type ConnectionInfo, NO_REPLY } from "./call.ts";
 
+/** Estimated memory of one array element of a request, with the objects that a handler creates for it. */
+export const ELEMENT_BYTES = 200;
+
 export interface RequestContext {
   readonly connection: ConnectionInfo;
   readonly clientId: string | null;
@@ -30,6 +33,8 @@ export interface RequestContext {
    * Keeps a buffer allocated until the response is sent or the connection closes, then releases `bufferRef`. The caller must not release it.
    */
   holdUntilSent(bufferRef: BufferRef): void;
+  /** Counts memory that the handler keeps beyond the decoded request. Absent if no client connection is charged for it. */
+  holds?(bytes: number): void;
   /** True after the connection has closed. */
   readonly isGone: boolean;
   /**

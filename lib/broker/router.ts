@@ -18,8 +18,9 @@ import { Histogram, type HistogramCounts } from "../telemetry/mod.ts";
 import { apiFamilyOf, isUnexpected, kafkaErrorOf } from "./error_mapping.ts";
 import { type CountErrors, errorCounterOf } from "./connections/reply_errors.ts";
 import { FaultInjector } from "./faults/injector.ts";
-import { type AnyHandler, type ConnectionInfo, NO_REPLY, type RequestContext } from "./handler.ts";
+import { type AnyHandler, type ConnectionInfo, ELEMENT_BYTES, NO_REPLY, type RequestContext } from "./handler.ts";
 import type { PeerEvent, PeerLog } from "./connections/client_log.ts";
+import type { BrokerLimits } from "./connections/limits.ts";
 import type { ReplySlot, ReplyWriter } from "./connections/reply_writer.ts";
 import type { Throttle } from "./security/quotas/throttle.ts";
 import type { Services } from "./services.ts";
@@ -30,11 +31,13 @@ import { type WaitingProducer, WaitingProducers } from "./connections/waiting_pr
 const BUDGET_MS_MAX = 3_600_000;
 /** Grace period after a request's deadline. If the handler has not responded by then, the router responds with an error. */
 const GRACE_MS = 1_000;
-/** Maximum size of a response without its large record data. The connection is closed instead of sending a larger one. */
-const RESPONSE_BYTES_MAX = 100 * 1024 * 1024;
+/** Estimated memory of a request in progress, without its elements and strings. */
+const REQUEST_OVERHEAD_BYTES = 2048;
+
+type RouterLimits = Pick<BrokerLimits, "requestElementsMax" | "responseBytesMax">;
 
 /** The parts of a connection that the router uses. */
-export interface Origin extends WaitingProducer {
+export interface Origin {
   readonly info: ConnectionInfo;
   readonly replies: Pick<ReplyWriter, "open" | "unanswered">;
   /** Upper limit for the timeout of each request from this connection, in milliseconds. */
@@ -67,14 +70,17 @@ export class Router {
   readonly services: Services;
   readonly peerLog: PeerLog;
   /** Encodes the responses of all connections. One writer is enough, because encoding is synchronous. */
-  readonly writer = new Writer(undefined, RESPONSE_BYTES_MAX);
+  readonly writer: Writer;
   readonly waitingProducers: WaitingProducers;
   /** Null unless a test can add faults. */
   readonly faults: FaultInjector | null;
+  readonly #elementsMax: number;
   readonly #routes: (Route | undefined)[] = [];
 
   /** @param handlers at most one per API key. */
-  constructor(services: Services, handlers: readonly AnyHandler[], peerLog: PeerLog) {
+  constructor(services: Services, handlers: readonly AnyHandler[], peerLog: PeerLog, limits: RouterLimits) {
+    this.writer = new Writer(undefined, limits.responseBytesMax);
+    this.#elementsMax = limits.requestElementsMax;
     this.services = services;
     this.peerLog = peerLog;
     this.waitingProducers = new WaitingProducers(services.storage.backpressure);
@@ -95,7 +101,7 @@ export class Router {
    * - As an exception, consecutive requests of the same API may overlap if its handler sets `isPipelined`.
    * - A request that appends records also waits while the disk is overloaded.
    */
-  mayStart(apiKey: number, origin: Origin): boolean {
+  mayStart(apiKey: number, origin: Origin & WaitingProducer): boolean {
     const { replies, latestApiKey } = origin;
     if (this.faults?.isHeld(origin) || this.mustWaitForDisk(apiKey, origin)) return false;
     return replies.unanswered === 0 || (apiKey === latestApiKey && this.#routes[apiKey]?.handler.isPipelined === true);
@@ -106,7 +112,11 @@ export class Router {
    * Appends are paused while the disk is overloaded, and while a stopping node hands over leadership.
    */
   mustWaitForDisk(apiKey: number, producer: WaitingProducer): boolean {
-    return this.#routes[apiKey]?.handler.appendsRecords === true && this.waitingProducers.mustWait(producer);
+    return this.appendsRecords(apiKey) && this.waitingProducers.mustWait(producer);
+  }
+
+  appendsRecords(apiKey: number): boolean {
+    return this.#routes[apiKey]?.handler.appendsRecords === true;
   }
 
   /** Decodes a request and starts its handler. Takes ownership of `frame`. Does not throw if the input is invalid or the handler fails. */
@@ -136,7 +146,7 @@ export class Router {
   /** Decodes a request. Returns null if the API or its version is not supported. @throws {DecodeError} */
   #open(frame: Piece, origin: Origin): ActiveRequest | null {
     const reader = new Reader(frame.bytes);
-    reader.isRequest = true;
+    reader.requestElementsMax = this.#elementsMax;
     const { apiKey, apiVersion, correlationId } = readRequestPrefix(reader);
     origin.latestApiKey = apiKey;
     const route = this.#routes[apiKey];
@@ -160,7 +170,20 @@ export class Router {
     const budgetMs = Math.min(BUDGET_MS_MAX, origin.budgetMs, Math.max(0, wantedMs));
     const startedAt = this.services.io.clock.mono();
     const deadline = { op: api.name, at: startedAt + budgetMs };
-    return new ActiveRequest(this, route, origin, request, frame, origin.info.clientId, apiVersion, correlationId, deadline, startedAt);
+    const active = new ActiveRequest(
+      this,
+      route,
+      origin,
+      request,
+      frame,
+      origin.info.clientId,
+      apiVersion,
+      correlationId,
+      deadline,
+      startedAt,
+    );
+    active.holds(REQUEST_OVERHEAD_BYTES + reader.elements * ELEMENT_BYTES + reader.copiedBytes);
+    return active;
   }
 
   #rejectVersion({ api, unsupportedVersion }: AnyHandler, version: number, correlationId: number, origin: Origin): void {
@@ -223,6 +246,10 @@ class ActiveRequest implements RequestContext {
     this.services = router.services;
     this.#startedAt = startedAt;
     this.#slot = origin.replies.open();
+  }
+
+  holds(bytes: number): void {
+    this.#slot.holds(bytes);
   }
 
   holdUntilSent(bufferRef: BufferRef): void {

@@ -27,6 +27,15 @@ export const SLAB_BYTES = 1024 * 1024;
 /** Size of the first shared buffer that a pool allocates. Each later one is twice as large, up to `SLAB_BYTES`. */
 const FIRST_SLAB_BYTES = 16 * 1024;
 
+export interface BufferPoolLimits {
+  readonly idleBytesMax: number;
+  /**
+   * While the pooled buffers in use exceed this size, each allocation gets memory of its own. A few bytes that stay in use for long keep a
+   * whole slab alive, so slow clients could otherwise tie up any amount.
+   */
+  readonly sharedBytesMax?: number;
+}
+
 export interface BufferPoolStats {
   /** Total size of the buffers that are at least partly in use. */
   readonly usedBytes: number;
@@ -48,6 +57,7 @@ export interface Piece extends BufferRef {
  */
 export class BufferPool {
   readonly #idleBytesMax: number;
+  readonly #sharedBytesMax: number;
   /** Unused buffers, keyed by their size (a power of two). The keys are in LRU order, least recently requested first. */
   readonly #idle = new Map<number, Uint8Array[]>();
   #idleBytes = 0;
@@ -59,7 +69,8 @@ export class BufferPool {
   #slabBytes = FIRST_SLAB_BYTES;
 
   /** @param io with this, the pool drops its unused buffers when the process becomes idle. */
-  constructor({ idleBytesMax }: { readonly idleBytesMax: number }, io?: Pick<Io, "onIdle">) {
+  constructor({ idleBytesMax, sharedBytesMax = Infinity }: BufferPoolLimits, io?: Pick<Io, "onIdle">) {
+    this.#sharedBytesMax = sharedBytesMax;
     this.#idleBytesMax = idleBytesMax;
     io?.onIdle?.(() => {
       this.#idle.clear();
@@ -70,6 +81,9 @@ export class BufferPool {
   /** Allocates exactly `length` bytes, which may contain old data. The caller must release the result once. */
   take(length: number): Piece {
     this.#pieces++;
+    if (this.#usedBytes + length > this.#sharedBytesMax) {
+      return new PooledPiece(this, { bytes: new Uint8Array(length), cut: 0, claims: 0, isPooled: false }, 0, length);
+    }
     if (length > SLAB_BYTES) return new PooledPiece(this, this.#newSlab(2 ** Math.ceil(Math.log2(length))), 0, length);
     let slab = this.#current;
     if (slab !== null && slab.claims === 1) slab.cut = 0; // No piece is in use: reuse the slab from its start.
@@ -98,7 +112,7 @@ export class BufferPool {
 
   /** Decrements the reference count of a shared buffer. At zero, the buffer is kept for reuse if the pool has room. @internal */
   unclaim(slab: Slab): void {
-    if (--slab.claims > 0) return;
+    if (--slab.claims > 0 || !slab.isPooled) return;
     const { bytes } = slab;
     this.#usedBytes -= bytes.length;
     if (!this.#makeRoom(bytes.length)) return;
@@ -123,7 +137,7 @@ export class BufferPool {
     const idle = sameSize.pop();
     if (idle !== undefined) this.#idleBytes -= size;
     this.#usedBytes += size;
-    return { bytes: idle ?? new Uint8Array(size), cut: 0, claims: 0 };
+    return { bytes: idle ?? new Uint8Array(size), cut: 0, claims: 0, isPooled: true };
   }
 }
 
@@ -133,6 +147,7 @@ interface Slab {
   cut: number;
   /** Reference count: one for each live allocation in this buffer, plus one while the pool is still allocating from it. */
   claims: number;
+  readonly isPooled: boolean;
 }
 
 class PooledPiece implements Piece {

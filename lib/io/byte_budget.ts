@@ -1,19 +1,17 @@
 /**
- * Limits the total memory used by requests on all connections (HAZARDS X2). This module only counts bytes: it does not touch sockets or
- * buffers. There are two limits:
- * - Above the soft limit, connections pause reading and wait in a queue.
- * - Above the hard limit, new bytes are rejected.
+ * Decides which connections may read while requests use too much memory (HAZARDS X2). Only counts bytes: it does not touch sockets or
+ * buffers.
  *
  * A fully received request ("held" bytes) is released once it has been handled. A partly received request ("partial" bytes) can stay in
- * memory for a long time if the client is slow. Three rules keep slow clients from blocking the broker:
- * - Partial bytes may use at most half of the hard limit.
- * - A connection that is about to read a new request pauses only if the held bytes alone exceed the soft limit.
- * - If connections stay paused only because of partial bytes, one at a time may exceed the soft limit to finish reading its request.
+ * memory for a long time if the client is slow. Three rules keep slow and busy clients from blocking the broker:
+ * - A connection that has no partial request to continue pauses only if the held bytes alone exceed the soft limit.
+ * - If connections stay paused only because of partial bytes, a few at a time may exceed the soft limit to finish their requests.
+ * - The paused connection with the least load resumes first.
  */
 import { invariant } from "../invariant.ts";
 
-/** Fraction of the hard memory limit that partly received requests may use. */
-const PARTIAL_SHARE_MAX = 0.5;
+/** Total size of the requests that may be finished above the soft limit at the same time, as a fraction of `resumeBytes`. */
+const EXEMPT_SHARE = 1 / 2;
 
 export interface ByteBudgetLimits {
   /** Soft limit: connections stop reading while more request bytes than this are in memory. */
@@ -23,12 +21,14 @@ export interface ByteBudgetLimits {
    * not pause again at once.
    */
   readonly resumeBytes: number;
-  /** Hard limit for request bytes in memory. `take` returns false if more bytes would exceed it. */
-  readonly hardBytes: number;
 }
 
 /** A connection that reads bytes and can pause. */
 export interface ByteReader {
+  /** Orders the paused connections. A lower value resumes first. */
+  readonly loadRank: number;
+  /** Length of the frame that is arriving, or 0. */
+  readonly frameBytes: number;
   /** Called once after each `waitForRoom`, when memory is available again. The connection must then continue to read. */
   onRoom(): void;
 }
@@ -39,7 +39,6 @@ export interface ByteBudgetStats {
   readonly waiting: number;
   /** Number of times that a connection was paused because requests used too much memory. */
   readonly pauses: number;
-  readonly refusals: number;
 }
 
 export class ByteBudget {
@@ -48,39 +47,35 @@ export class ByteBudget {
   #held = 0;
   #partial = 0;
   #pauses = 0;
-  #refusals = 0;
-  /** Connections that have stopped reading until memory is available, in the order in which they resume. */
+  /** Connections that have stopped reading until memory is available. */
   readonly #queue = new Set<ByteReader>();
-  /** The one connection that may exceed the soft memory limit to finish reading its current request. */
-  #exempt: ByteReader | null = null;
+  /** Cached result of `#nextReader`. */
+  #next: ByteReader | null = null;
+  /** The connections that may exceed the soft limit to finish their current request, with its length. */
+  readonly #exempt = new Map<ByteReader, number>();
+  #exemptBytes = 0;
   #waking = false;
 
   constructor(limits: ByteBudgetLimits) {
-    invariant(limits.resumeBytes < limits.softBytes && limits.softBytes <= limits.hardBytes, "resume < soft ≤ hard");
+    invariant(limits.resumeBytes < limits.softBytes, "resume < soft");
     this.#limits = limits;
   }
 
   get stats(): ByteBudgetStats {
-    return {
-      heldBytes: this.#held,
-      partialBytes: this.#partial,
-      waiting: this.#queue.size,
-      pauses: this.#pauses,
-      refusals: this.#refusals,
-    };
+    return { heldBytes: this.#held, partialBytes: this.#partial, waiting: this.#queue.size, pauses: this.#pauses };
   }
 
   /**
    * Returns whether a connection must stop reading and call `waitForRoom`.
-   * @param hasPartial whether the connection has received part of a frame.
+   * @param hasPartial whether the connection needs more bytes from its socket to complete a frame.
    */
   shouldWait(reader: ByteReader, hasPartial: boolean): boolean {
-    return (hasPartial ? this.#held + this.#partial : this.#held) > this.#limits.softBytes && reader !== this.#exempt;
+    return (hasPartial ? this.#held + this.#partial : this.#held) > this.#limits.softBytes && !this.isExempt(reader);
   }
 
   /** Returns whether this connection may exceed the soft memory limit to finish reading its current request. */
   isExempt(reader: ByteReader): boolean {
-    return reader === this.#exempt;
+    return this.#exempt.size > 0 && this.#exempt.has(reader);
   }
   get hasLine(): boolean {
     return this.#queue.size > 0;
@@ -91,19 +86,9 @@ export class ByteBudget {
     return this.#held + this.#partial + bytes <= this.#limits.softBytes;
   }
 
-  /**
-   * Counts newly received request bytes against the hard memory limit.
-   * @param isWhole true if these bytes complete the frame.
-   * @returns false if the bytes do not fit. They are then not counted, and the caller must drop the frame.
-   */
-  take(bytes: number, isWhole = false): boolean {
-    const { hardBytes } = this.#limits;
-    if (this.#held + this.#partial + bytes > hardBytes || !isWhole && this.#partial + bytes > hardBytes * PARTIAL_SHARE_MAX) {
-      this.#refusals++;
-      return false;
-    }
+  /** Counts newly received request bytes. */
+  take(bytes: number): void {
     this.#partial += bytes;
-    return true;
   }
 
   /**
@@ -114,7 +99,7 @@ export class ByteBudget {
     this.#partial -= bytes;
     this.#held += bytes;
     invariant(this.#partial >= 0, "only bytes that were taken are completed");
-    if (reader === this.#exempt) this.#endExemption();
+    if (this.isExempt(reader)) this.forget(reader);
   }
 
   /** Releases the bytes of a frame that will never be complete, for example because its connection has closed. */
@@ -136,17 +121,15 @@ export class ByteBudget {
     if (this.#queue.has(reader)) return;
     this.#pauses++;
     this.#queue.add(reader);
+    if (this.#next !== null && reader.loadRank < this.#next.loadRank) this.#next = reader;
     this.#wake();
   }
 
-  /** Removes a reader whose connection has closed. */
+  /** Removes a reader from the queue, and ends its exemption. */
   forget(reader: ByteReader): void {
-    this.#queue.delete(reader);
-    if (reader === this.#exempt) this.#endExemption();
-  }
-
-  #endExemption(): void {
-    this.#exempt = null;
+    this.#dequeue(reader);
+    this.#exemptBytes -= this.#exempt.get(reader) ?? 0;
+    this.#exempt.delete(reader);
     this.#wake();
   }
 
@@ -161,13 +144,26 @@ export class ByteBudget {
   }
 
   #letThrough(): void {
-    while (this.#queue.size > 0) {
-      const isRoom = this.#held + this.#partial <= this.#limits.resumeBytes;
-      if (!isRoom && (this.#exempt !== null || this.#held > this.#limits.resumeBytes)) return;
-      const reader: ByteReader = this.#queue.values().next().value!;
-      this.#queue.delete(reader);
-      if (!isRoom) this.#exempt = reader;
+    const { resumeBytes } = this.#limits;
+    while (this.#queue.size > 0 && this.#held <= resumeBytes) {
+      const reader = this.#next ??= this.#nextReader();
+      if (this.#held + this.#partial > resumeBytes) {
+        if (this.#exempt.size > 0 && this.#exemptBytes + reader.frameBytes > resumeBytes * EXEMPT_SHARE) return;
+        this.#exempt.set(reader, reader.frameBytes);
+        this.#exemptBytes += reader.frameBytes;
+      }
+      this.#dequeue(reader);
       reader.onRoom();
     }
+  }
+
+  /** Returns the queued reader with the least load. Of equal ones, returns the first. */
+  #nextReader(): ByteReader {
+    return this.#queue.values().reduce((least, reader) => reader.loadRank < least.loadRank ? reader : least);
+  }
+
+  #dequeue(reader: ByteReader): void {
+    this.#queue.delete(reader);
+    if (reader === this.#next) this.#next = null;
   }
 }

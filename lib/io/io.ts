@@ -133,6 +133,8 @@ export interface Socket {
   /** Stops reading, so that the client has to wait. `onData` may be called once more with bytes that have already arrived. */
   pause(): void;
   resume(): void;
+  /** Limits the send buffer and the receive buffer of the socket, where the system allows it. Infinity lets the system choose. */
+  limitBuffers?(bytes: number): void;
   /** Closes the connection after all bytes that `write` has accepted are sent. */
   end(): void;
   /** Closes the connection at once and drops unsent bytes. */

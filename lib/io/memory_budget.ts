@@ -9,12 +9,10 @@ const MIB = 1024 * 1024;
 
 /** Each share is a fraction of the node's memory, up to a size beyond which more memory does not help. */
 const SHARES = {
-  /** Kafka requests, from their first byte until they are handled. */
-  requests: { fraction: 1 / 8, bytesMax: 256 * MIB },
-  /** Kafka responses that wait for their sockets. */
-  responses: { fraction: 3 / 32, bytesMax: 96 * MIB },
-  /** Messages of Kafka connections that have not logged in. */
-  logins: { fraction: 1 / 128, bytesMax: 4 * MIB },
+  /** What Kafka connections hold: received bytes, requests in progress and unsent responses, also before a login. */
+  connections: { fraction: 3 / 16, bytesMax: 4096 * MIB },
+  /** Fetched records that wait for their sockets. Clients that hold none may get half as much again. */
+  fetches: { fraction: 1 / 16, bytesMax: 64 * MIB },
   /** Bodies of HTTP requests, and the values that are parsed from them. */
   httpBodies: { fraction: 3 / 64, bytesMax: 128 * MIB },
   /** Records that HTTP requests read, search or tail. */

@@ -1,9 +1,9 @@
 /** Translates the broker's settings into the settings of each module. Contains no logic beyond that. */
 import { type NodeId, toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
-import type { BrokerLimits } from "../broker/mod.ts";
+import { type BrokerLimits, DEFAULT_LIMITS, FETCH_SESSION_LIMITS } from "../broker/mod.ts";
 import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
 import { type ControllerSettings, loneController, metadataRules, type RaftDriverSettings, raftSettingsFor } from "../controller/mod.ts";
-import type { Io } from "../io/mod.ts";
+import { type Io, memoryShare } from "../io/mod.ts";
 import type { RoundTrips } from "../peers/mod.ts";
 import { VERSION_LEVEL_MAX } from "../state/mod.ts";
 import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "../storage/mod.ts";
@@ -14,7 +14,11 @@ import { VERSION } from "../version.ts";
 export const memoryLimit = ({ memoryLimitBytes }: BrokerSettings, io: Pick<Io, "memoryBytes">): number =>
   memoryLimitBytes < 0 ? io.memoryBytes ?? Infinity : toNumberOrInfinity(memoryLimitBytes);
 
-export function storageSettings(settings: BrokerSettings, inMemory: boolean): StorageSettings {
+/** The largest cache of segment indexes, as a fraction of the node's memory. */
+const INDEX_CACHE_SHARE = 1 / 32;
+
+export function storageSettings(settings: BrokerSettings, inMemory: boolean, memoryBytes: number): StorageSettings {
+  const cacheBytesMax = Math.floor(memoryBytes * INDEX_CACHE_SHARE);
   return {
     ...DEFAULT_STORAGE_SETTINGS,
     nodeId: settings.nodeId,
@@ -30,6 +34,7 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean): St
     producersPerLogMax: settings.producersPerPartitionMax,
     retentionCheckMs: toNumberOrInfinity(settings.logRetentionCheckIntervalMs),
     compactionBufferBytes: toNumberOrInfinity(settings.logCleanerDedupeBufferSize),
+    indexCacheBytes: Math.min(DEFAULT_STORAGE_SETTINGS.indexCacheBytes, cacheBytesMax),
     scrubBytesPerSecond: toNumberOrInfinity(settings.logScrubBytesPerSecond),
     scrubIntervalMs: toNumberOrInfinity(settings.logScrubIntervalMs),
     log: logOf("storage"),
@@ -87,22 +92,45 @@ const TAIL_SHARE = 1 / 6;
 const requestBytesSoft = ({ queuedMaxRequestBytes }: BrokerSettings): number =>
   queuedMaxRequestBytes < 1 ? DEFAULT_REQUEST_BYTES : Math.min(toNumberOrInfinity(queuedMaxRequestBytes), REQUEST_BYTES_MAX);
 
-/** Limits that apply only in a cluster, where a node must answer Raft's heartbeats in time. */
-export const CLUSTER_LIMITS = { turnMsMax: 50 } satisfies Partial<BrokerLimits>;
+/** Memory of the node for each Kafka connection that it accepts. One with TLS needs about half of this while it is idle. */
+const BYTES_PER_CONNECTION = 128 * 1024;
+/** Memory of the node for each array element that a request may have, and for each partition in the fetch sessions. */
+const BYTES_PER_ELEMENT = 8 * 1024;
+/** The largest request with records and the largest response, as a fraction of the node's memory. */
+const FRAME_SHARE = 1 / 16;
+/** The largest request without records, as a fraction of the node's memory. */
+const PLAIN_FRAME_SHARE = 1 / 128;
+/** A node must answer Raft's heartbeats and its light clients in time. */
+const TURN_MS_MAX = 50;
 
-export function kafkaLimits(settings: BrokerSettings) {
+/** @param memoryBytes the memory of the node, which may be Infinity. */
+export function kafkaLimits(settings: BrokerSettings, memoryBytes: number) {
   const soft = requestBytesSoft(settings);
+  const fitting = (wanted: number, share: number) => Math.min(wanted, Math.floor(memoryBytes * share));
+  const frameBytesMax = fitting(settings.socketRequestMaxBytes, FRAME_SHARE);
   return {
-    frameBytesMax: settings.socketRequestMaxBytes,
+    frameBytesMax,
+    plainFrameBytesMax: fitting(frameBytesMax, PLAIN_FRAME_SHARE),
+    lightFrameBytesMax: Math.min(DEFAULT_LIMITS.lightFrameBytesMax, Math.floor(Math.min(soft, settings.walQueueBytesMax) / 16)),
+    requestElementsMax: fitting(DEFAULT_LIMITS.requestElementsMax, 1 / BYTES_PER_ELEMENT),
+    responseBytesMax: fitting(DEFAULT_LIMITS.responseBytesMax, FRAME_SHARE),
     inFlightBytesSoft: soft,
     inFlightBytesResume: Math.floor(soft * 2 / 3),
-    // Incomplete requests may use half of the hard limit. That half must hold the soft limit and the one request that may exceed it.
-    inFlightBytesHard: Math.max(256 << 20, 2 * (soft + settings.socketRequestMaxBytes)),
+    // Must hold the soft limit, and the requests that may exceed it.
+    inFlightBytesHard: Math.max(memoryShare("connections", memoryBytes), 2 * soft + frameBytesMax),
     requestsInFlightMax: settings.connectionRequestsMax,
     unsentBytesMax: settings.connectionOutputBytesMax,
+    unsentBytesTotal: memoryShare("fetches", memoryBytes),
     idleMs: toNumberOrInfinity(settings.connectionsMaxIdleMs),
-    connectionsMax: settings.maxConnections,
+    connectionsMax: fitting(settings.maxConnections, 1 / BYTES_PER_CONNECTION),
     connectionsPerIpMax: settings.maxConnectionsPerIp,
     acceptsPerSecondMax: settings.maxConnectionCreationRate,
+    turnMsMax: TURN_MS_MAX,
   } satisfies Partial<BrokerLimits>;
 }
+
+export const fetchSessionLimits = (settings: BrokerSettings, memoryBytes: number): typeof FETCH_SESSION_LIMITS => ({
+  ...FETCH_SESSION_LIMITS,
+  slots: settings.maxIncrementalFetchSessionCacheSlots,
+  totalPartitionsMax: Math.min(FETCH_SESSION_LIMITS.totalPartitionsMax, Math.floor(memoryBytes / BYTES_PER_ELEMENT)),
+});

@@ -20,7 +20,6 @@ import {
   DelayedFetches,
   describeDisk,
   FaultSet,
-  FETCH_SESSION_LIMITS,
   FetchBudget,
   FetchSessions,
   Forwarding,
@@ -85,9 +84,9 @@ import { SettingsRefused, START_MS, StartAttempt } from "./start_attempt.ts";
 import { type BoundListener, type NodeParts, stopNode } from "./stop.ts";
 import { NodeTls } from "./tls.ts";
 import {
-  CLUSTER_LIMITS,
   compactionPause,
   controllerSettings,
+  fetchSessionLimits,
   kafkaLimits,
   levelSettings,
   memoryLimit,
@@ -348,7 +347,7 @@ async function openHttpListeners({ io, config, settings, meter, attempt, tls }: 
 async function openDataDirectory(context: StartContext, repair: DirectoryRepair | null) {
   const { io, settings, nodeId, seat, directory, inMemory, tuning, interrupted, attempt } = context;
   const options = {
-    ...storageSettings(settings, inMemory),
+    ...storageSettings(settings, inMemory, context.memory.limitBytes),
     voters: seat?.founders ?? [nodeId],
     isInCluster: seat !== null,
     compactionPause: compactionPause(context.config),
@@ -491,12 +490,9 @@ function createBroker(
     storage,
     ...coordinators,
     transactionPartitions: new TransactionPartitions(nodeId, controller, coordinators.transactions, coordinators.nodeRequests),
-    fetchSessions: new FetchSessions(io.clock, io.random("fetch-session"), {
-      ...FETCH_SESSION_LIMITS,
-      slots: settings.maxIncrementalFetchSessionCacheSlots,
-    }),
+    fetchSessions: new FetchSessions(io.clock, io.random("fetch-session"), fetchSessionLimits(settings, context.memory.limitBytes)),
     memory: context.memory,
-    fetchBudget: new FetchBudget(io.deadlines),
+    fetchBudget: new FetchBudget(io.deadlines, context.memory.shareOf("fetches")),
     delayedFetches: new DelayedFetches(io.deadlines),
     advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),
     stoppedBrokers: new StoppedBrokers(io.clock, controller),
@@ -526,7 +522,7 @@ function createServer(
 ) {
   const forwardingListeners = forwarding === null ? [] : listeners.filter(({ isForwarding }) => isForwarding).map(({ name }) => name);
   const server = new KafkaServer(services, handlers, {
-    limits: { ...kafkaLimits(settings), ...links === null ? {} : CLUSTER_LIMITS, ...tuning?.limits },
+    limits: { ...kafkaLimits(settings, services.memory.limitBytes), ...tuning?.limits },
     forwardingListeners,
     loginListeners: saslListenersOf(settings),
   });

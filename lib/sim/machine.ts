@@ -10,6 +10,8 @@ import type { EndKind, Owner, ScheduledEvent, World } from "./world.ts";
 
 /** Timers fire late by up to this time, as on real machines, but never early. */
 const TIMER_LATE_MS = 0.5;
+/** The memory that a machine reports. */
+export const MEMORY_BYTES = 1024 * 1024 * 1024;
 const FIRST_WALL_MS = 1_700_000_000_000;
 
 /** One process of a machine. A restart creates a new object, so that events of the old process can be recognized and dropped. */
@@ -103,6 +105,7 @@ export class Machine {
         this.end("process");
         this.onExit({ code, reason });
       },
+      memoryBytes: MEMORY_BYTES,
       coveragePoint: (name) => world.coveragePoint(name),
     };
   }

@@ -155,6 +155,9 @@ export class NodeStorage implements Storage {
       get paused() {
         return wal.paused;
       },
+      get hasReserve() {
+        return wal.hasReserve;
+      },
       onChange: (listener) => wal.onPause(listener),
     };
   }

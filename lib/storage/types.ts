@@ -311,6 +311,8 @@ export interface StorageHealth {
 /** Flow control of the commit queue. While `paused` is true, the broker does not read produce requests from its sockets. */
 export interface Backpressure {
   readonly paused: boolean;
+  /** Whether the queue still has room for the small requests of light producers. */
+  readonly hasReserve: boolean;
   onChange(listener: (paused: boolean) => void): void;
 }
 

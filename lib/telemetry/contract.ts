@@ -137,7 +137,7 @@ export const METRICS = {
   memory: gauge(
     "memory_bytes",
     "bytes",
-    "Memory by use: requests (in progress and arriving), request_buffers_idle (kept for reuse), fetch_replies (not sent yet), wal_queue (waiting for a commit), unwritten (durable, but not yet in a segment), index_cache, heap (JavaScript objects)",
+    "Memory by use: requests (in progress and arriving), connections (arriving requests, decoded ones and unsent responses), http_bodies, searches, request_buffers_idle (kept for reuse), fetch_replies (not sent yet), wal_queue (waiting for a commit), unwritten (durable, but not yet in a segment), index_cache, heap (JavaScript objects)",
     ["part"],
   ),
   readPauses: counter(

@@ -22,6 +22,7 @@ function expectNothingHeld({ server }: FakePort, desk: EchoDesk): void {
   expect(server.stats.buffers.pieces).toBe(0);
   expect(server.stats.budget).toMatchObject({ heldBytes: 0, partialBytes: 0, waiting: 0 });
   expect(server.stats.unsentBytes).toBe(0);
+  if (server.stats.connections === 0) expect(server.stats.connectionBytes).toBe(0);
   expect(desk.buffersHeld).toBe(0);
 }
 
@@ -244,10 +245,10 @@ describe("Connection", () => {
       await time.settle();
       prompt.deliver(large.subarray(-100));
       time.advance(900);
-      other.deliver(large.subarray(0, 50_000));
-      prompt.deliver(large.subarray(0, 50_000));
+      other.deliver(large.subarray(0, 65_000));
+      prompt.deliver(large.subarray(0, 65_000));
       await time.settle();
-      other.deliver(join([large.subarray(50_000), large.subarray(0, 50_000)]));
+      other.deliver(join([large.subarray(65_000), large.subarray(0, 65_000)]));
       await time.settle();
       expect([prompt.isPaused, other.isPaused]).toEqual([false, true]);
       time.advance(200);
@@ -460,9 +461,9 @@ describe("Connection", () => {
   });
 
   test("pauses producers instead of closing them if queued.max.request.bytes is large", async () => {
-    const broker = port(kafkaLimits(new NodeSettings(new Map([["queued.max.request.bytes", `${256 << 20}`]])).values));
-    const start = echoRequest(1, "now", { paddingBytes: 1_000_000 }).subarray(0, 1_000);
-    const sockets = Array.from({ length: 300 }, () => broker.connect());
+    const broker = port(kafkaLimits(new NodeSettings(new Map([["queued.max.request.bytes", `${256 << 20}`]])).values, 512 << 20));
+    const start = echoRequest(1, "now", { paddingBytes: 1_000_000 }).subarray(0, 65_000);
+    const sockets = Array.from({ length: 400 }, () => broker.connect());
     for (const socket of sockets) socket.deliver(start);
     await broker.time.settle();
     expect(sockets.filter(({ isClosed }) => isClosed).length).toBe(0);

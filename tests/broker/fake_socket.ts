@@ -15,6 +15,7 @@ export class FakeSocket implements Socket {
   window = Infinity;
   isPaused = false;
   isClosed = false;
+  bufferBytes = Infinity;
   handler: SocketHandler | null = null;
   #isBlocked = false;
 
@@ -33,6 +34,9 @@ export class FakeSocket implements Socket {
   }
   resume(): void {
     this.isPaused = false;
+  }
+  limitBuffers(bytes: number): void {
+    this.bufferBytes = bytes;
   }
   end(): void {
     this.destroy();
@@ -67,6 +71,7 @@ export class FakeSocket implements Socket {
 /** A commit queue that is long or short as the test says. */
 export class FakeBackpressure implements Backpressure {
   paused = false;
+  hasReserve = false;
   readonly #listeners: ((paused: boolean) => void)[] = [];
 
   onChange(listener: (paused: boolean) => void): void {

@@ -99,3 +99,9 @@ test("FetchBudget.settle() returns a buffer reference that can be released only 
   expect(budget.usedBytes).toBe(0);
   expect(() => bufferRef.release()).toThrow("Invariant broken");
 });
+
+test("FetchBudget reserves a whole batch for a fetch that asks for one byte", () => {
+  const budget = new FetchBudget(new ManualTime().deadlines, 8 * MIB);
+  const grants = Array.from({ length: 100 }, () => budget.tryTake(1, {}, MIB));
+  expect(grants.filter((bytes) => bytes > 0)).toEqual(Array(12).fill(1));
+});

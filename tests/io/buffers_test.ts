@@ -14,6 +14,20 @@ describe("BufferPool", () => {
     expect(pool.take(4 * SLAB_BYTES).bytes.buffer).toBe(buffer);
   });
 
+  test("small pieces that stay in use keep only a limited number of slabs alive", () => {
+    const pool = new BufferPool({ idleBytesMax: 0, sharedBytesMax: 4 * SLAB_BYTES });
+    const kept = Array.from({ length: 50 }, () => {
+      const passing = pool.take(SLAB_BYTES - 10);
+      const small = pool.take(10);
+      passing.release();
+      return small;
+    });
+    const alive = new Set(kept.map(({ bytes }) => bytes.buffer));
+    expect([...alive].reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(6 * SLAB_BYTES);
+    for (const piece of kept) piece.release();
+    expect(pool.stats.pieces).toBe(0);
+  });
+
   test("pieces never overlap while they are in use, and all buffers return to the pool", () => {
     const step = fc.oneof(
       fc.record({ take: fc.oneof(fc.integer({ min: 1, max: 5000 }), fc.integer({ min: 1, max: 3 * SLAB_BYTES })) }),
@@ -95,8 +109,12 @@ describe("BufferPool", () => {
 });
 
 describe("ByteBudget", () => {
-  const limits = { softBytes: 100, resumeBytes: 60, hardBytes: 200 };
-  const reader = (name: string, log: string[]) => ({ onRoom: () => void log.push(name) });
+  const limits = { softBytes: 100, resumeBytes: 60 };
+  const reader = (name: string, log: string[], loadRank = 0, frameBytes = 50) => ({
+    loadRank,
+    frameBytes,
+    onRoom: () => void log.push(name),
+  });
 
   test("pauses readers above the soft limit and resumes them in order below the resume limit", () => {
     const budget = new ByteBudget(limits);
@@ -113,33 +131,35 @@ describe("ByteBudget", () => {
     expect(log).toEqual([]);
     budget.release(30);
     expect(log).toEqual(["a", "b"]);
-    expect(budget.stats).toEqual({ heldBytes: 60, partialBytes: 0, waiting: 0, pauses: 2, refusals: 0 });
+    expect(budget.stats).toEqual({ heldBytes: 60, partialBytes: 0, waiting: 0, pauses: 2 });
   });
 
-  test("rejects bytes at the hard limit without counting them", () => {
+  test("resumes the reader with the least load first", () => {
     const budget = new ByteBudget(limits);
-    expect(budget.take(200, true)).toBe(true);
-    expect(budget.take(1, true)).toBe(false);
-    expect(budget.stats).toMatchObject({ partialBytes: 200, refusals: 1 });
+    const log: string[] = [];
+    budget.take(110);
+    budget.completed(110, reader("other", log));
+    for (const rank of [3, 1, 4, 2]) budget.waitForRoom(reader(`rank ${rank}`, log, rank));
+    budget.release(110);
+    expect(log).toEqual(["rank 1", "rank 2", "rank 3", "rank 4"]);
   });
 
-  test("complete frames are still accepted while many frames are incomplete", () => {
+  test("a reader without an incomplete frame continues while incomplete frames use all memory", () => {
     const budget = new ByteBudget(limits);
-    const [slow, quick] = [reader("slow", []), reader("quick", [])];
-    for (let i = 0; i < 10; i++) expect(budget.take(10)).toBe(true);
-    expect(budget.take(1)).toBe(false);
-    budget.take(1, true);
-    expect([budget.shouldWait(slow, true), budget.shouldWait(quick, false)]).toEqual([true, false]);
-    budget.completed(1, quick);
-    for (let i = 0; i < 99; i++) {
-      expect(budget.take(1, true)).toBe(true);
-      budget.completed(1, quick);
-    }
-    expect(budget.take(1, true)).toBe(false);
+    budget.take(101);
+    expect([budget.shouldWait(reader("slow", []), true), budget.shouldWait(reader("quick", []), false)]).toEqual([true, false]);
   });
 
-  test("lets one reader at a time complete its frame if incomplete frames use all memory", () => {
-    const budget = new ByteBudget({ ...limits, hardBytes: 400 });
+  test("lets several readers complete short frames if incomplete frames use all memory", () => {
+    const budget = new ByteBudget(limits);
+    const log: string[] = [];
+    budget.take(120);
+    for (const name of "abcde") budget.waitForRoom(reader(name, log, 0, 10));
+    expect(log).toEqual(["a", "b", "c"]);
+  });
+
+  test("lets one reader at a time complete a long frame if incomplete frames use all memory", () => {
+    const budget = new ByteBudget(limits);
     const log: string[] = [];
     const [a, b, c] = [reader("a", log), reader("b", log), reader("c", log)];
     for (const each of [a, b, c]) {

@@ -141,6 +141,13 @@ describe("SCRAM", () => {
     expect(await client.authenticate(final(nonce))).toBe(FAILED);
   });
 
+  test("a long first message is refused, because it would stay in memory", async () => {
+    const client = new LoginPort().connect();
+    await client.handshake("SCRAM-SHA-256");
+    expect(await client.authenticate(bytes(`n,,n=alice,r=nonce,x=${"x".repeat(500_000)}`))).toBe(FAILED);
+    expect(client.last.errorMessage).toContain("longer than 4096 bytes");
+  });
+
   test("a delegation token is refused with the reason", async () => {
     const client = new LoginPort().connect();
     await client.handshake("SCRAM-SHA-256");

@@ -77,11 +77,14 @@ function requests(scrape: Scrape, { server, services, peerConnectionsCreated, ce
 }
 
 function memory(scrape: Scrape, { services, server, meter }: AdminContext): void {
-  const { budget, buffers } = server.stats;
+  const { budget, buffers, connectionBytes, peerEvents } = server.stats;
   const { queuedBytes, unwrittenBytes, indexBytes } = services.storage.stats;
   const { fetchBudget, delayedFetches, fetchSessions } = services;
   const parts = {
     requests: budget.heldBytes + budget.partialBytes,
+    connections: connectionBytes,
+    http_bodies: services.memory.httpBodies.usedBytes,
+    searches: services.memory.searches.usedBytes,
     request_buffers_idle: buffers.idleBytes,
     fetch_replies: fetchBudget.usedBytes,
     wal_queue: queuedBytes,
@@ -91,7 +94,7 @@ function memory(scrape: Scrape, { services, server, meter }: AdminContext): void
   };
   for (const [part, bytes] of Object.entries(parts)) scrape.set(M.memory, bytes, { part });
   scrape.set(M.readPauses, budget.pauses, {});
-  scrape.set(M.requestMemoryRefusals, budget.refusals, {});
+  scrape.set(M.requestMemoryRefusals, peerEvents.get("noMemory") ?? 0, {});
   scrape.set(M.fetchesParked, delayedFetches.size, {});
   scrape.set(M.fetchesWaiting, fetchBudget.waiting, {});
   scrape.set(M.fetchSessions, fetchSessions.size, {});

@@ -1,6 +1,7 @@
 /**
  * A client connection. Passes requests to the router and sends the replies in request order.
  * - Pauses reading while too many requests are in progress, or while requests or unsent replies use too much memory.
+ * - Goes ahead of heavy clients in these pauses while its own load is light.
  * - Starts no request while the client is over a quota.
  * - Closes if the client is too slow or does not speak the Kafka protocol.
  * Source: docs/internals/architecture.md "Produce", HAZARDS N2, N3, N7.
@@ -16,7 +17,7 @@ import {
   type TimerHandle,
 } from "../../io/mod.ts";
 import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
-import { apiKeyAt, FrameMemoryExceeded, FrameReader, type FrameSink } from "./frame_reader.ts";
+import { apiKeyAt, FrameReader, type FrameSink } from "./frame_reader.ts";
 import { ANONYMOUS, type ConnectionInfo } from "../call.ts";
 import { ConnectionLogin, type EarlyMemory } from "../security/login/connection_login.ts";
 import type { PeerEvent } from "./client_log.ts";
@@ -26,6 +27,9 @@ import type { Origin, Router } from "../router.ts";
 import { UnansweredAppends } from "../produce/unanswered_appends.ts";
 import type { BrokerLimits } from "./limits.ts";
 import { type ListenerTls, unmappedSubject } from "./listener_tls.ts";
+import type { ConnectionMemory, Holding, MemoryHolder } from "./connection_memory.ts";
+import { MILLISECOND_LOAD_BYTES, RecentLoad, REQUEST_LOAD_BYTES } from "./recent_load.ts";
+import type { WaitingProducer } from "./waiting_producers.ts";
 import type { TurnLimit } from "./turn_limit.ts";
 
 /** A throttled connection checks this often whether its quota has been raised. */
@@ -37,6 +41,7 @@ export interface SharedResources {
   readonly limits: BrokerLimits;
   readonly pool: BufferPool;
   readonly budget: ByteBudget;
+  readonly memory: ConnectionMemory;
   /** Shared buffer in which small replies are joined into one write. */
   readonly scratch: Uint8Array;
   readonly unsent: UnsentTotal;
@@ -64,7 +69,7 @@ export interface ConnectionState {
   readonly unsentBytes: number;
 }
 
-export class Connection implements SocketHandler, FrameSink, Origin {
+export class Connection implements SocketHandler, FrameSink, Origin, WaitingProducer, MemoryHolder {
   readonly info: ConnectionInfo;
   readonly budgetMs = Infinity;
   readonly replies: ReplyWriter;
@@ -78,6 +83,12 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   readonly #shared: SharedResources;
   readonly #socket: Socket;
   readonly #frames: FrameReader;
+  readonly #holding: Holding;
+  readonly #load = new RecentLoad();
+  /** Requests since the load was last updated, and the total size of the replies at that time. */
+  #newRequests = 0;
+  #answeredBytes = 0;
+  #latestChunkBytes = 0;
   /** Null on a listener without SASL. */
   readonly #login: ConnectionLogin | null;
   /** Set until the principal has been taken from the TLS session. */
@@ -128,6 +139,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#activeAt = shared.io.clock.mono();
     this.#openedAtMs = shared.io.clock.wall();
     this.#idleTimer = this.#watchIdle();
+    this.#holding = shared.memory.add(this);
   }
 
   get traffic(): { readonly receivedBytes: number; readonly sentBytes: number } {
@@ -150,7 +162,8 @@ export class Connection implements SocketHandler, FrameSink, Origin {
 
   onData(chunk: Uint8Array): void {
     if (this.#tls !== undefined) this.#identify(this.#tls);
-    this.#read(() => this.#frames.push(chunk));
+    this.#latestChunkBytes = chunk.length;
+    this.#read(() => this.#frames.push(chunk), chunk.length);
   }
 
   onDrain(): void {
@@ -173,6 +186,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     this.#login?.close();
     this.#frames.close();
     this.replies.close();
+    this.#shared.memory.remove(this.#holding);
     this.#shared.budget.forget(this);
     this.#shared.router.waitingProducers.forget(this);
     this.#shared.onClosed(this);
@@ -186,7 +200,37 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     return this.#login?.earlyBytesMax;
   }
 
+  get isLight(): boolean {
+    return this.#load.isLow && Math.max(this.#latestChunkBytes, this.frameBytes) <= this.#shared.limits.lightFrameBytesMax;
+  }
+
+  get loadRank(): number {
+    return this.#load.rank;
+  }
+
+  get frameBytes(): number {
+    return this.#frames.frameBytes;
+  }
+
+  limitBuffers(bytes: number): void {
+    this.#socket.limitBuffers?.(bytes);
+  }
+
+  evict(why: string): void {
+    this.#shared.io.coveragePoint("broker.connection.noMemory");
+    this.#shared.router.peerLog.log("noMemory", this.info.remote, "Closed a connection", why);
+    this.destroy();
+  }
+
+  onHead(apiKey: number, length: number): void {
+    const { limits: { plainFrameBytesMax }, router } = this.#shared;
+    if (length <= plainFrameBytesMax || router.appendsRecords(apiKey)) return;
+    const advice = 'split the request, or raise "memory.limit.bytes"';
+    this.abort("badFrame", `a request without records has ${length} bytes, but this node accepts ${plainFrameBytesMax}: ${advice}`);
+  }
+
   onFrame(frame: Piece): void {
+    this.#newRequests++;
     if (this.#login?.admits(apiKeyAt(frame.bytes, 0), frame.bytes) === false) return frame.release();
     this.#shared.router.route(frame, this);
     this.isProducer ||= this.latestApiKey === Produce.key;
@@ -195,7 +239,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   shouldStop(): boolean {
     const { apiKey } = this.#frames;
     return this.#isClosed || this.#isDraining || this.replies.unanswered >= this.#shared.limits.requestsInFlightMax ||
-      this.replies.unsentBytes > this.#unsentBytesMax ||
+      this.replies.unsentBytes > this.#unsentBytesMax || this.replies.inProgressBytes > this.#shared.memory.inProgressBytesMax ||
       (apiKey !== null &&
         (!this.#shared.router.mayStart(apiKey, this) || this.#isThrottled(apiKey) || this.#shared.turnLimit.mustWait(this)));
   }
@@ -259,9 +303,9 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     else this.info.principal = principal;
   }
 
-  #read(step: () => void): void {
+  #read(step: () => void, receivedBytes = 0): void {
     if (this.#isClosed) return;
-    this.#activeAt = this.#shared.io.clock.mono();
+    const startedAt = this.#activeAt = this.#shared.io.clock.mono();
     // Sends all replies of this event-loop turn in one write.
     this.replies.cork();
     try {
@@ -271,17 +315,34 @@ export class Connection implements SocketHandler, FrameSink, Origin {
     }
     if (this.earlyBytesMax !== undefined && !this.#isClosed) this.#login!.holds(this.#frames.heldBytes);
     this.replies.uncork();
+    this.#addLoad(receivedBytes, startedAt);
+    this.#reportMemory();
     this.#update();
   }
 
+  #addLoad(receivedBytes: number, startedAt: number): void {
+    const now = this.#shared.io.clock.mono();
+    const work = this.#newRequests * REQUEST_LOAD_BYTES + (now - startedAt) * MILLISECOND_LOAD_BYTES;
+    this.#load.add(receivedBytes + this.replies.answeredBytes - this.#answeredBytes + work, now);
+    this.#newRequests = 0;
+    this.#answeredBytes = this.replies.answeredBytes;
+  }
+
+  /** May close this connection or others. */
+  #reportMemory(): void {
+    if (this.#isClosed) return;
+    const { clientId, clientSoftwareName, clientSoftwareVersion } = this.info;
+    const { inProgressBytes, waitingBytes } = this.replies;
+    const nameBytes = (clientId?.length ?? 0) + clientSoftwareName.length + clientSoftwareVersion.length;
+    this.#shared.memory.update(this.#holding, this.#frames.heldBytes + inProgressBytes + waitingBytes + nameBytes, inProgressBytes);
+  }
+
   #closeOn(error: unknown): void {
-    if (error instanceof FrameError) {
-      const advice = error.looksLike === "TLS"
-        ? `. Listener "${this.info.listener}" expects no TLS here: check the client's port and security.protocol`
-        : "";
-      this.abort("badFrame", error.message + advice);
-    } else if (error instanceof FrameMemoryExceeded) this.abort("noMemory", error.message);
-    else throw error;
+    if (!(error instanceof FrameError)) throw error;
+    const advice = error.looksLike === "TLS"
+      ? `. Listener "${this.info.listener}" expects no TLS here: check the client's port and security.protocol`
+      : "";
+    this.abort("badFrame", error.message + advice);
   }
 
   /** Pauses the socket if the connection must not read further requests now. Starts or stops the timers that detect slow clients. */
@@ -315,7 +376,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
    */
   #queueForMemory(): boolean {
     const { budget, io } = this.#shared;
-    if (!budget.shouldWait(this, this.#frames.isMidFrame || this.#frames.hasBacklog)) return false;
+    if (this.isLight || !budget.shouldWait(this, this.#frames.isMidFrame && !this.#frames.hasBacklog)) return false;
     this.#waitsForMemory = true;
     io.coveragePoint("broker.connection.waits_for_memory");
     this.#pause();
@@ -344,6 +405,7 @@ export class Connection implements SocketHandler, FrameSink, Origin {
   }
 
   #onProgress(): void {
+    this.#reportMemory();
     if (this.#isClosed) return;
     if (this.#isDraining) return this.#closeWhenDrained();
     // The idle timeout starts after the last reply: the duration of a request is not idle time.

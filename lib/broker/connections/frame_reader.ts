@@ -9,18 +9,10 @@ import { FRAME_PREFIX_BYTES, frameLength } from "../../protocol/mod.ts";
 
 /** Size of a frame's length prefix and API key. */
 const HEAD_BYTES = FRAME_PREFIX_BYTES + 2;
-/** Initial size of a buffer that grows with the received bytes. Its size doubles when it is full. */
-const GROWING_BYTES_MIN = 64 * 1024;
-
-/** Thrown if there is no memory for a frame. The connection must be closed. */
-export class FrameMemoryExceeded extends Error {
-  override readonly name = "FrameMemoryExceeded";
-  constructor(readonly length: number) {
-    super(`Cannot read a frame of ${length} bytes: the memory for requests is exhausted`);
-  }
-}
 
 export interface FrameSink extends ByteReader {
+  /** Called when the length and the API key of a frame have arrived. May close the reader. */
+  onHead(apiKey: number, length: number): void;
   /** Receives a complete frame. The receiver must release the frame once. */
   onFrame(frame: Piece): void;
   /**
@@ -77,6 +69,11 @@ export class FrameReader {
     return this.#headBytesRead + this.#filled;
   }
 
+  /** Length of the frame that is arriving; 0 between frames and until the length has arrived. */
+  get frameBytes(): number {
+    return Math.max(0, this.#length);
+  }
+
   /** API key of the frame that is arriving; null between frames and until the key has arrived. */
   get apiKey(): number | null {
     return this.#apiKey;
@@ -91,7 +88,7 @@ export class FrameReader {
     return this.#backlog.length > 0;
   }
 
-  /** Reads a chunk. @throws {FrameError} for an invalid length. @throws {FrameMemoryExceeded}. Close the reader after an error. */
+  /** Reads a chunk. @throws {FrameError} for an invalid length. Close the reader after an error. */
   push(chunk: Uint8Array): void {
     this.bytesRead += chunk.length;
     // A paused socket can still deliver a chunk that it had already received.
@@ -133,7 +130,9 @@ export class FrameReader {
     while (at < chunk.length) {
       if (this.#apiKey === null) {
         at = this.#readHead(chunk, at);
-        if (this.#apiKey === null || this.#sink.shouldStop()) break;
+        if (this.#apiKey === null) break;
+        this.#sink.onHead(this.#apiKey, this.#length);
+        if (this.#sink.shouldStop()) break;
       }
       if (this.#headBytesRead === HEAD_BYTES) {
         this.#headBytesRead = FRAME_PREFIX_BYTES;
@@ -187,8 +186,8 @@ export class FrameReader {
     const isEarly = this.#sink.earlyBytesMax !== undefined;
     const capacity = needed === this.#length || (!isEarly && this.#budget.hasRoomFor(this.#length - oldBytes))
       ? this.#length
-      : Math.min(this.#length, Math.max(isEarly ? 1 : GROWING_BYTES_MIN, 2 ** Math.ceil(Math.log2(needed))));
-    if (!this.#budget.take(capacity - oldBytes, needed === this.#length)) throw new FrameMemoryExceeded(this.#length);
+      : Math.min(this.#length, Math.max(needed, 2 * oldBytes));
+    this.#budget.take(capacity - oldBytes);
     this.#partial = this.#pool.take(capacity);
     if (old === null) return;
     this.#partial.bytes.set(old.bytes.subarray(0, this.#filled));
@@ -217,7 +216,7 @@ export class FrameReader {
   }
 
   #copy(bytes: Uint8Array): Piece {
-    if (!this.#budget.take(bytes.length)) throw new FrameMemoryExceeded(bytes.length);
+    this.#budget.take(bytes.length);
     const piece = this.#pool.take(bytes.length);
     piece.bytes.set(bytes);
     return piece;

@@ -2,15 +2,24 @@
  * Limits for each connection and for all connections together, and the consequence of reaching each limit. Source: HAZARDS N2, N3, N7, X1,
  * X2.
  */
+import { REQUEST_ELEMENTS_MAX } from "../../protocol/mod.ts";
 
 export interface BrokerLimits {
   /** Maximum size of a request in bytes. The broker closes a connection that announces a larger one, before reserving any memory. */
   readonly frameBytesMax: number;
+  /** Maximum size of a request that appends no records. Such a request needs several times its size while it is handled. */
+  readonly plainFrameBytesMax: number;
+  /** A connection is not light while its frame or its latest chunk is larger than this (`recent_load.ts`). */
+  readonly lightFrameBytesMax: number;
+  /** Maximum number of array elements in a request. */
+  readonly requestElementsMax: number;
+  /** Maximum size of a response without its large record data. The connection is closed instead of sending a larger one. */
+  readonly responseBytesMax: number;
   /** Soft limit of request bytes in memory, over all connections. Above it, the broker stops reading from sockets. */
   readonly inFlightBytesSoft: number;
   /** The broker resumes reading from sockets when the request bytes in memory drop to this value. Lower than `inFlightBytesSoft`. */
   readonly inFlightBytesResume: number;
-  /** Hard limit of request bytes in memory. A connection that would exceed this limit is closed. */
+  /** Hard limit of the memory that all connections hold. Above it, those that hold most are closed (`connection_memory.ts`). */
   readonly inFlightBytesHard: number;
   /** Maximum total size of the unused request buffers that are kept for reuse. Buffers beyond this limit are garbage-collected. */
   readonly idleBufferBytesMax: number;
@@ -44,7 +53,7 @@ export interface BrokerLimits {
   readonly connectionsPerIpMax: number;
   /** Maximum number of new connections per second. */
   readonly acceptsPerSecondMax: number;
-  /** Once requests have occupied one turn of the event loop for this long, further requests wait for the next turn. */
+  /** Once requests have occupied one turn of the event loop for this long, further requests wait for the next turn. Those of heavy clients wait sooner. */
   readonly turnMsMax: number;
 }
 
@@ -52,6 +61,10 @@ const MIB = 1024 * 1024;
 
 export const DEFAULT_LIMITS: BrokerLimits = {
   frameBytesMax: 100 * MIB,
+  plainFrameBytesMax: 100 * MIB,
+  lightFrameBytesMax: 16 * 1024,
+  requestElementsMax: REQUEST_ELEMENTS_MAX,
+  responseBytesMax: 100 * MIB,
   inFlightBytesSoft: 24 * MIB,
   inFlightBytesResume: 16 * MIB,
   inFlightBytesHard: 256 * MIB,

@@ -9,9 +9,11 @@ import {
   type Io,
   type Listener,
   newScratch,
+  SLAB_BYTES,
   type Socket,
 } from "../../io/mod.ts";
 import { Connection, type ConnectionState, type SharedResources } from "./connection.ts";
+import { ConnectionMemory } from "./connection_memory.ts";
 import type { AnyHandler } from "../handler.ts";
 import { type BrokerLimits, DEFAULT_LIMITS } from "./limits.ts";
 import type { ListenerTls } from "./listener_tls.ts";
@@ -29,6 +31,8 @@ export interface KafkaServerStats {
   readonly listeners: readonly ListenerStats[];
   readonly budget: ByteBudgetStats;
   readonly buffers: BufferPoolStats;
+  /** Memory that the open connections hold: received bytes, requests in progress, and unsent replies without their records. */
+  readonly connectionBytes: number;
   /** Bytes of replies, including fetched records, that the sockets have not accepted yet. */
   readonly unsentBytes: number;
   readonly apis: readonly ApiCount[];
@@ -100,15 +104,18 @@ export class KafkaServer {
     this.#shared = {
       io: this.#io,
       limits: this.#limits,
-      pool: new BufferPool({ idleBytesMax: this.#limits.idleBufferBytesMax }, this.#io),
+      pool: new BufferPool({
+        idleBytesMax: this.#limits.idleBufferBytesMax,
+        sharedBytesMax: 2 * this.#limits.inFlightBytesSoft + 2 * SLAB_BYTES,
+      }, this.#io),
       budget: new ByteBudget({
         softBytes: this.#limits.inFlightBytesSoft,
         resumeBytes: Math.min(this.#limits.inFlightBytesResume, this.#limits.inFlightBytesSoft * RESUME_SHARE_MAX),
-        hardBytes: Math.max(this.#limits.inFlightBytesHard, this.#limits.inFlightBytesSoft),
       }),
+      memory: new ConnectionMemory(Math.max(this.#limits.inFlightBytesHard, this.#limits.inFlightBytesSoft)),
       scratch: newScratch(),
       unsent: { bytes: 0 },
-      router: new Router(services, handlers, this.#log),
+      router: new Router(services, handlers, this.#log, this.#limits),
       turnLimit: new TurnLimit(services.io, this.#limits.turnMsMax),
       forwardingListeners: new Set(forwardingListeners),
       loginListeners: new Set(loginListeners),
@@ -149,6 +156,7 @@ export class KafkaServer {
       listeners: this.#listenerStats(),
       budget: budget.stats,
       buffers: pool.stats,
+      connectionBytes: this.#shared.memory.usedBytes,
       unsentBytes: this.#shared.unsent.bytes,
       // A getter, because counting takes long and not every caller needs the result.
       get apis() {

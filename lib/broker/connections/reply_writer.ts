@@ -1,5 +1,8 @@
 /** Sends the replies of a connection in the order of the requests, even if handlers finish in another order (HAZARDS N7). */
-import { type BufferRef, ChunkQueue, releaseAll, type Socket } from "../../io/mod.ts";
+import { broken, type BufferRef, ChunkQueue, releaseAll, type Socket } from "../../io/mod.ts";
+
+/** Estimated memory of the objects around a reply that waits. */
+const REPLY_OVERHEAD_BYTES = 256;
 
 /** Counter of unsent reply bytes, shared by all connections. */
 export interface UnsentTotal {
@@ -15,6 +18,8 @@ export interface ReplySlot {
   answer(chunks: readonly Uint8Array[], bufferRefs: readonly BufferRef[]): void;
   /** Completes the request without sending a reply (acks=0), so that later replies can be sent. */
   skip(): void;
+  /** Counts memory that the request keeps until it is complete. */
+  holds(bytes: number): void;
 }
 
 export class ReplyWriter {
@@ -30,10 +35,16 @@ export class ReplyWriter {
   #closed = false;
   /** Total number of bytes that the socket has accepted. */
   sentBytes = 0;
+  /** Total size of all replies so far, without their records. */
+  answeredBytes = 0;
+  /** Memory of the requests in progress. */
+  inProgressBytes = 0;
+  /** Memory of the replies that are not completely sent, without their records, which `FetchBudget` counts. */
+  waitingBytes = 0;
 
   /**
    * @param total count of unsent bytes, shared by all connections. This writer adds and subtracts its own bytes.
-   * @param onProgress called when the number of unanswered requests or unsent bytes drops.
+   * @param onProgress called when the number of unanswered requests or unsent bytes drops, or a request holds more memory.
    */
   constructor(socket: Socket, scratch: Uint8Array, total: UnsentTotal, onProgress: () => void) {
     this.#queue = new ChunkQueue(socket, scratch);
@@ -92,6 +103,13 @@ export class ReplyWriter {
     this.#first = this.#last = null;
   }
 
+  /** @internal */
+  holds(bytes: number): void {
+    this.inProgressBytes += bytes;
+    // While the connection reads, it checks its memory afterward.
+    if (!this.#corked) this.#onProgress();
+  }
+
   /** Called by a `Slot` once its request has a reply or needs none. Schedules sending of the replies that are now ready. @internal */
   settled(slot: Slot): void {
     this.#open--;
@@ -99,6 +117,7 @@ export class ReplyWriter {
       releaseAll(slot.bufferRefs);
       return;
     }
+    if (slot !== this.#first || this.#queue.isBlocked) slot.detach();
     if (slot === this.#first) this.#collectReady();
     if (!this.#corked) this.#scheduleFlush();
     this.#onProgress();
@@ -137,26 +156,57 @@ export class ReplyWriter {
   }
 }
 
-class Slot implements ReplySlot {
+/** As a `BufferRef`, a slot counts the memory of its reply until that is sent. */
+class Slot implements ReplySlot, BufferRef {
   next: Slot | null = null;
   chunks: readonly Uint8Array[] = [];
   bufferRefs: readonly BufferRef[] | null = null;
   isSettled = false;
   readonly #writer: ReplyWriter;
+  #requestBytes = 0;
+  #replyBytes = 0;
 
   constructor(writer: ReplyWriter) {
     this.#writer = writer;
   }
 
+  holds(bytes: number): void {
+    if (this.isSettled) return;
+    this.#requestBytes += bytes;
+    this.#writer.holds(bytes);
+  }
+
   answer(chunks: readonly Uint8Array[], bufferRefs: readonly BufferRef[]): void {
     this.chunks = chunks;
-    this.bufferRefs = bufferRefs.length === 0 ? null : bufferRefs;
-    this.isSettled = true;
-    this.#writer.settled(this);
+    this.bufferRefs = [...bufferRefs, this];
+    for (const chunk of chunks) if (bufferRefs.length === 0 || this.#isEncoded(chunk)) this.#replyBytes += chunk.length;
+    this.#writer.answeredBytes += this.#replyBytes;
+    this.#writer.waitingBytes += this.#replyBytes + REPLY_OVERHEAD_BYTES;
+    this.skip();
   }
 
   skip(): void {
     this.isSettled = true;
+    this.#writer.inProgressBytes -= this.#requestBytes;
     this.#writer.settled(this);
+  }
+
+  /** Copies a small reply out of the encoder's buffer. It would otherwise keep that whole buffer alive while it waits. */
+  detach(): void {
+    if (this.#replyBytes * 2 >= (this.chunks[0]?.buffer.byteLength ?? 0)) return;
+    this.chunks = this.chunks.map((chunk) => this.#isEncoded(chunk) ? chunk.slice() : chunk);
+  }
+
+  retain(): void {
+    broken("only the send queue refers to a reply");
+  }
+
+  release(): void {
+    this.#writer.waitingBytes -= this.#replyBytes + REPLY_OVERHEAD_BYTES;
+  }
+
+  /** Returns false for a chunk of records. The first chunk is always in the encoder's buffer. */
+  #isEncoded(chunk: Uint8Array): boolean {
+    return chunk.buffer === this.chunks[0]!.buffer;
   }
 }

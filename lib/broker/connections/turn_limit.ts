@@ -1,21 +1,25 @@
 /**
  * Limits how long requests may occupy one turn of the event loop. If a hundred clients send expensive requests at the same moment, the
  * runtime would otherwise handle all of them before the next Raft heartbeat, and the controller would fence this node.
+ * Heavy clients get only the first part of a turn, so that turns stay short and a light client gets its answer after a few of them.
  */
 import type { Io } from "../../io/mod.ts";
+import { type Ranked, takeLightestFirst } from "./recent_load.ts";
 
-export interface DeferredConnection {
+export interface DeferredConnection extends Ranked {
   /** Called in a later turn of the event loop. The connection may then try again to start its request. */
   onNextTurn(): void;
 }
 
 /** Measuring a turn costs a callback. To keep short turns cheap, a measurement starts at most this often. */
 const MEASURE_EVERY_MS = 5;
+/** The part of a turn in which requests of heavy clients may start. */
+const HEAVY_SHARE = 1 / 5;
 
 export class TurnLimit {
   readonly #io: Pick<Io, "clock" | "timers">;
   readonly #turnMsMax: number;
-  /** Connections that wait for the next turn, oldest first. */
+  /** Connections that wait for the next turn. */
   readonly #deferred = new Set<DeferredConnection>();
   /** Time at which the latest measurement started. */
   #startedAt = -Infinity;
@@ -37,7 +41,8 @@ export class TurnLimit {
       this.#isMeasuring = true;
       this.#io.timers.soon(this.#onTurnEnded);
     }
-    if (!this.#isMeasuring || now - this.#startedAt < this.#turnMsMax) return false;
+    const turnMsMax = connection.isLight ? this.#turnMsMax : this.#turnMsMax * HEAVY_SHARE;
+    if (!this.#isMeasuring || now - this.#startedAt < turnMsMax) return false;
     this.#deferred.add(connection);
     return true;
   }
@@ -45,8 +50,6 @@ export class TurnLimit {
   readonly #onTurnEnded = (): void => {
     this.#isMeasuring = false;
     if (this.#deferred.size === 0) return;
-    const connections = [...this.#deferred];
-    this.#deferred.clear();
-    for (const connection of connections) connection.onNextTurn();
+    for (const connection of takeLightestFirst(this.#deferred)) connection.onNextTurn();
   };
 }

@@ -1,17 +1,19 @@
 /**
  * Applies backpressure to producers while the disk cannot keep up. The broker leaves their Produce requests unread in the socket until the
  * disk's write queue has shrunk. Producers slow down without getting errors, and other connections are served as usual.
+ * Light producers pass while the queue has a reserve.
  */
 import type { Backpressure } from "../../storage/types.ts";
+import { type Ranked, takeLightestFirst } from "./recent_load.ts";
 
-export interface WaitingProducer {
+export interface WaitingProducer extends Ranked {
   /** Called when the disk has caught up. The producer's connection then resumes reading requests. */
   onDiskReady(): void;
 }
 
 export class WaitingProducers {
   readonly #backpressure: Backpressure;
-  /** Producer connections that wait for the disk, oldest first so that none starves. */
+  /** Producer connections that wait for the disk. */
   readonly #waiting = new Set<WaitingProducer>();
   #isHeld = false;
 
@@ -24,7 +26,8 @@ export class WaitingProducers {
 
   /** Returns whether the producer must wait. If so, calls its `onDiskReady` later. */
   mustWait(producer: WaitingProducer): boolean {
-    if (!this.#backpressure.paused && !this.#isHeld) return false;
+    const { paused, hasReserve } = this.#backpressure;
+    if (!this.#isHeld && (!paused || (hasReserve && producer.isLight))) return false;
     this.#waiting.add(producer);
     return true;
   }
@@ -45,8 +48,6 @@ export class WaitingProducers {
   }
 
   #resume(): void {
-    const producers = [...this.#waiting];
-    this.#waiting.clear();
-    for (const producer of producers) producer.onDiskReady();
+    for (const producer of takeLightestFirst(this.#waiting)) producer.onDiskReady();
   }
 }

@@ -17,7 +17,7 @@ export const FETCH_BUDGET_BYTES = 64 * 1024 * 1024;
  * Minimum memory to grant to a fetch, unless it requests less. Chosen to fit a typical record batch, because a fetch always reads at least
  * one whole batch.
  */
-const GRANT_BYTES_MIN = 1024 * 1024;
+export const GRANT_BYTES_MIN = 1024 * 1024;
 /** Fraction of the total fetch memory that one client may use. Beyond that, its fetches wait until its earlier replies are sent. */
 const CLIENT_SHARE = 1 / 8;
 /**
@@ -34,6 +34,7 @@ export type FetchClient = object;
 interface QueuedFetch {
   readonly wanted: number;
   readonly client: FetchClient;
+  readonly batchBytes: number;
   readonly grant: (bytes: number) => void;
 }
 
@@ -61,23 +62,25 @@ export class FetchBudget {
   }
 
   /** Reserves up to `wanted` bytes without waiting. Returns the number of bytes reserved, or 0 if no memory is available. */
-  tryTake(wanted: number, client: FetchClient): number {
+  tryTake(wanted: number, client: FetchClient, batchBytes = 0): number {
     // Queued fetches come first, unless they only wait because their own client has used its share.
     const othersWait = this.#queue.some((queued) => !this.#usesItsShare(queued.client));
-    return othersWait ? this.#grantFromReserve(wanted, client) : this.#grantShare(wanted, client);
+    return this.#grant(othersWait ? this.#partOfReserve(wanted, client) : this.#share(wanted, client), client, batchBytes);
   }
 
   /**
    * Waits until memory is available and returns the number of bytes granted, or 0 on timeout. Fetches are served in arrival order, skipping
    * clients that have reached the per-client limit.
+   * @param batchBytes possible size of the first batch, which is read in full. The reservation has at least this size until `settle`.
    */
-  take(wanted: number, client: FetchClient, deadline: Deadline): Promise<number> {
-    const now = this.tryTake(wanted, client);
+  take(wanted: number, client: FetchClient, deadline: Deadline, batchBytes = 0): Promise<number> {
+    const now = this.tryTake(wanted, client, batchBytes);
     if (now > 0) return Promise.resolve(now);
     return new Promise((resolve) => {
       const queued: QueuedFetch = {
         wanted,
         client,
+        batchBytes,
         grant: (bytes) => {
           timer.cancel();
           resolve(bytes);
@@ -94,12 +97,12 @@ export class FetchBudget {
   }
 
   /**
-   * Corrects a client's memory reservation after a read, from `grantedBytes` to the `usedBytes` actually read. `usedBytes` can be the
+   * Corrects a client's memory reservation after a read, from `reservedBytes` to the `usedBytes` actually read. `usedBytes` can be the
    * larger of the two, because the first batch is always read in full.
    * @returns a handle on the reservation. The caller must release it once the records are sent.
    */
-  settle(grantedBytes: number, usedBytes: number, client: FetchClient): BufferRef {
-    this.#release(grantedBytes - usedBytes, client);
+  settle(reservedBytes: number, usedBytes: number, client: FetchClient): BufferRef {
+    this.#release(reservedBytes - usedBytes, client);
     let count = 1;
     return {
       retain: () => {
@@ -113,21 +116,23 @@ export class FetchBudget {
     };
   }
 
-  #grantShare(wanted: number, client: FetchClient): number {
+  #share(wanted: number, client: FetchClient): number {
     if (this.#usesItsShare(client)) return 0;
-    if (this.#free < Math.min(wanted, GRANT_BYTES_MIN, this.#limit)) return this.#grantFromReserve(wanted, client);
-    return this.#grant(Math.min(wanted, Math.max(this.#free / 2, Math.min(GRANT_BYTES_MIN, this.#free))), client);
+    if (this.#free < Math.min(wanted, GRANT_BYTES_MIN, this.#limit)) return this.#partOfReserve(wanted, client);
+    return Math.min(wanted, Math.max(this.#free / 2, Math.min(GRANT_BYTES_MIN, this.#free)));
   }
 
-  #grantFromReserve(wanted: number, client: FetchClient): number {
+  #partOfReserve(wanted: number, client: FetchClient): number {
     if (this.#used.has(client) || this.#free <= -this.#limit * RESERVE_SHARE) return 0;
-    return this.#grant(Math.min(wanted, this.#limit * RESERVE_GRANT_SHARE), client);
+    return Math.min(wanted, this.#limit * RESERVE_GRANT_SHARE);
   }
 
-  #grant(upTo: number, client: FetchClient): number {
+  #grant(upTo: number, client: FetchClient, batchBytes: number): number {
+    if (upTo === 0) return 0;
     const bytes = Math.max(1, Math.floor(upTo));
-    this.#free -= bytes;
-    this.#used.set(client, (this.#used.get(client) ?? 0) + bytes);
+    const reserved = Math.max(bytes, batchBytes);
+    this.#free -= reserved;
+    this.#used.set(client, (this.#used.get(client) ?? 0) + reserved);
     return bytes;
   }
 
@@ -141,8 +146,8 @@ export class FetchBudget {
     if (used === 0) this.#used.delete(client);
     else this.#used.set(client, used);
     for (let at = 0; at < this.#queue.length;) {
-      const { wanted, client, grant } = this.#queue[at]!;
-      const granted = this.#grantShare(wanted, client);
+      const { wanted, client, batchBytes, grant } = this.#queue[at]!;
+      const granted = this.#grant(this.#share(wanted, client), client, batchBytes);
       if (granted > 0) {
         this.#queue.splice(at, 1);
         grant(granted);

@@ -62,6 +62,9 @@ export class IncomingRequests implements PurposeHandler {
 
 /** A connection from another node, with the requests that have arrived on it. */
 class Sender implements WaitingProducer {
+  readonly isLight = false;
+  /** Resumes before the clients of this node, because it carries the requests of many clients. */
+  readonly loadRank = 0;
   readonly connection: IncomingConnection;
   readonly messageBytesMax: number;
   /** Forwarded requests by id. A request stays here until it has been answered and the memory of its response has been released. */
@@ -209,8 +212,6 @@ class ForwardedRequest implements Origin {
     if (--client.requests === 0) this.#sender.clients.delete(this.#clientKey);
   }
 
-  onDiskReady(): void {}
-
   /**
    * Registers a pending reply. The response to the forwarded request is held back until all pending replies are complete.
    *
@@ -226,6 +227,7 @@ class ForwardedRequest implements Origin {
         this.#settled();
       },
       skip: () => this.#settled(),
+      holds() {},
     };
   }
 

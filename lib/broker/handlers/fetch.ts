@@ -39,7 +39,8 @@ import {
 import type { FetchTarget, SessionRequest } from "../fetch/fetch_session.ts";
 import { RackReads } from "../fetch/rack_reads.ts";
 import { checkedByHandler, topicDenial } from "../security/access/rules.ts";
-import { handler, type RequestContext } from "../handler.ts";
+import { GRANT_BYTES_MIN } from "../fetch/fetch_budget.ts";
+import { ELEMENT_BYTES, handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership } from "../operations/leadership.ts";
 import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
 import type { Services } from "../services.ts";
@@ -66,6 +67,8 @@ export const fetch = handler<FetchRequest, FetchResponse>({
     const fetch = services.fetchSessions.open(sessionRequest(request, byId, isFromNode), context.connection.principal);
     if (typeof fetch === "string") return response(fetch, 0, [], context);
 
+    // With a session, a short request can stand for many partitions.
+    context.holds?.(fetch.targets.length * ELEMENT_BYTES);
     const { permitted, denied } = authorizeTargets(fetch.targets, context);
     const { candidates: local, unknown } = resolve(permitted, byId, services);
     const racks = RackReads.of(request.rackId, context);
@@ -221,13 +224,18 @@ async function read(
   context: RequestContext,
 ): Promise<FetchResult> {
   let wanted = 0;
-  for (const candidate of candidates) wanted += wantedBytes(candidate, reader);
+  let batchBytes = 0;
+  for (const candidate of candidates) {
+    const bytes = wantedBytes(candidate, reader);
+    wanted += bytes;
+    if (bytes > 0) batchBytes = Math.max(batchBytes, Math.min(GRANT_BYTES_MIN, candidate.partition.sizeBytes));
+  }
   if (wanted === 0) return emptyResult(candidates, reader);
   const { fetchBudget } = context.services;
-  const granted = await fetchBudget.take(Math.max(1, Math.min(wanted, maxBytes)), context.connection, until);
+  const granted = await fetchBudget.take(Math.max(1, Math.min(wanted, maxBytes)), context.connection, until, batchBytes);
   if (granted === 0) return emptyResult(candidates, reader);
   const result = await readRecords(candidates, reader, granted, context.deadline);
-  result.bufferRefs.push(fetchBudget.settle(granted, result.byteLength, context.connection));
+  result.bufferRefs.push(fetchBudget.settle(Math.max(granted, batchBytes), result.byteLength, context.connection));
   return result;
 }
 

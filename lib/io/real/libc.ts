@@ -1,14 +1,16 @@
-/** Calls flock(2) and madvise(2) in the C library, through Bun's foreign function interface. */
+/** Calls flock(2), madvise(2) and setsockopt(2) in the C library, through Bun's foreign function interface. */
 import { IoFailed } from "../errors.ts";
 import { bunFfi, isBun } from "./runtime.ts";
 
 const [LOCK_EX, LOCK_NB] = [2, 4];
+const [SOL_SOCKET, SO_SNDBUF, SO_RCVBUF, SO_BUF_LOCK] = [1, 7, 8, 72];
 const MADV_HUGEPAGE = 14;
 const HUGE_PAGE_BYTES = 2 * 1024 * 1024;
 
 interface Libc {
   readonly flock: (fd: number, operation: number) => number;
   readonly madvise: (bytes: Uint8Array, length: number, advice: number) => number;
+  readonly setsockopt: (fd: number, level: number, name: number, value: Int32Array, length: number) => number;
   readonly errno: () => number;
   readonly wouldBlock: number;
 }
@@ -52,6 +54,25 @@ export function hugePages(length: number): Uint8Array | null {
   return aligned;
 }
 
+/** Sets the size of both buffers of a socket. Infinity restores the automatic sizes, from Linux 5.14 on. */
+export type LimitBuffers = (fd: number | undefined, bytes: number) => void;
+
+/**
+ * Returns a function that limits socket buffers. This also limits the size of a received chunk, for which Bun has no option. Works only in
+ * Bun on Linux. If the kernel refuses, the socket works as before.
+ */
+export function bufferLimiter(): LimitBuffers {
+  let loaded: ReturnType<typeof loadLibc> | undefined;
+  return (fd, bytes) => {
+    if (!isBun || process.platform !== "linux" || fd === undefined || fd < 0) return;
+    const libc = loaded ??= loadLibc();
+    if ("cause" in libc) return;
+    const set = (name: number, value: number) => libc.setsockopt(fd, SOL_SOCKET, name, Int32Array.of(value), Int32Array.BYTES_PER_ELEMENT);
+    if (bytes === Infinity) set(SO_BUF_LOCK, 0);
+    else for (const name of [SO_SNDBUF, SO_RCVBUF]) set(name, bytes);
+  };
+}
+
 function loadLibc(): Libc | { readonly cause: unknown } {
   const { dlopen, FFIType, read } = bunFfi();
   let cause: unknown = null;
@@ -61,11 +82,12 @@ function loadLibc(): Libc | { readonly cause: unknown } {
       const { symbols } = dlopen(file, {
         flock: { args: [FFIType.i32, FFIType.i32], returns: FFIType.i32 },
         madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 },
+        setsockopt: { args: [FFIType.i32, FFIType.i32, FFIType.i32, FFIType.ptr, FFIType.u32], returns: FFIType.i32 },
         [errnoSymbol]: { args: [], returns: FFIType.ptr },
       });
       const location = symbols[errnoSymbol] as unknown as () => number;
-      const { flock, madvise } = symbols as unknown as Libc;
-      return { flock, madvise, errno: () => read.i32(location() as never, 0), wouldBlock };
+      const { flock, madvise, setsockopt } = symbols as unknown as Libc;
+      return { flock, madvise, setsockopt, errno: () => read.i32(location() as never, 0), wouldBlock };
     } catch (error) {
       cause = error; // Try the next library. If no library loads, the last error is reported.
     }

@@ -2,14 +2,16 @@
 import type { Address, Socket, SocketHandler } from "../io.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import { HostNames } from "./host_names.ts";
+import { bufferLimiter, type LimitBuffers } from "./libc.ts";
 import { type Accept, failed, FREED_BYTES_MIN, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
 
 /** Maximum number of IP addresses that `dial` tries in parallel for one host name. Bun uses the same limit. */
 const ATTEMPTS_MAX = 4;
 
 export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames(), ids = { next: 1 }): Tcp {
+  const limitBuffers = bufferLimiter();
   const attach = (bun: Bun.Socket<BunSocket>, accept: Accept): void => {
-    const socket = new BunSocket(ids.next++, bun, relief);
+    const socket = new BunSocket(ids.next++, bun, relief, limitBuffers);
     bun.data = socket;
     bun.setNoDelay(true);
     bun.setKeepAlive(true, KEEP_ALIVE_MS);
@@ -81,12 +83,14 @@ class BunSocket implements Socket {
   readonly local: Address;
   readonly #bun: Bun.Socket<BunSocket>;
   readonly #relief: MemoryRelief | null;
+  readonly #limitBuffers: LimitBuffers;
   #handler: SocketHandler | null = null;
   #error: Error | null = null;
   #closed = false;
 
-  constructor(id: number, bun: Bun.Socket<BunSocket>, relief: MemoryRelief | null) {
+  constructor(id: number, bun: Bun.Socket<BunSocket>, relief: MemoryRelief | null, limitBuffers: LimitBuffers) {
     this.id = id;
+    this.#limitBuffers = limitBuffers;
     this.#bun = bun;
     this.#relief = relief;
     this.remote = { host: plainIp(bun.remoteAddress), port: bun.remotePort };
@@ -112,6 +116,10 @@ class BunSocket implements Socket {
 
   resume(): void {
     if (!this.#closed) this.#bun.resume();
+  }
+
+  limitBuffers(bytes: number): void {
+    if (!this.#closed) this.#limitBuffers((this.#bun as { readonly fd?: number }).fd, bytes);
   }
 
   end(): void {

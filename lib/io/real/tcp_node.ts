@@ -7,6 +7,7 @@ import type { TlsSession } from "../tls/types.ts";
 import { realTimers } from "./clock.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import type { HostNames } from "./host_names.ts";
+import { bufferLimiter, type LimitBuffers } from "./libc.ts";
 import { deno, isBun } from "./runtime.ts";
 import { type Accept, failed, FREED_BYTES_MIN, KEEP_ALIVE_MS, plainIp, type Secured, type Tcp, tlsFailed } from "./tcp.ts";
 import type { TlsAcceptor } from "./tls.ts";
@@ -17,6 +18,7 @@ const UNSENT_BYTES_MAX = 256 * 1024;
 const RECEIVE_BYTES = 256 * 1024;
 /** Maximum total size of the idle send buffers that are kept for reuse. All sockets share these buffers. */
 const IDLE_BYTES_MAX = 2 * 1024 * 1024;
+const SHARED_BYTES_MAX = 8 * IDLE_BYTES_MAX;
 /** Maximum time that a socket waits for the peer to close its side, after `end` has sent all bytes. */
 const LINGER_MS = 1_000;
 
@@ -49,9 +51,10 @@ const lookupWith = (hostNames: HostNames): LookupFunction => (host, { all }, don
 
 /** @param hostNames resolves the hosts of `dialTls`. If null, the runtime does. */
 export function nodeTcp(relief: MemoryRelief | null, ids: { next: number }, hostNames: HostNames | null): NodeTcp {
-  const buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX });
+  const buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX, sharedBytesMax: SHARED_BYTES_MAX });
+  const shared = { buffers, relief, limitBuffers: bufferLimiter() };
   const attach = (net: NetSocket, accept: Accept, state?: Secured | "handshake"): NodeSocket => {
-    return new NodeSocket(ids.next++, net, accept, { buffers, relief }, state);
+    return new NodeSocket(ids.next++, net, accept, shared, state);
   };
   const lookup = hostNames === null ? {} : { lookup: lookupWith(hostNames) };
   const tune = (net: NetSocket) => net.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
@@ -118,10 +121,12 @@ class NodeSocket implements Socket {
   readonly #relief: MemoryRelief | null;
   readonly #handler: SocketHandler;
   readonly #buffers: BufferPool;
+  readonly #limitBuffers: LimitBuffers;
   #error: Error | null = null;
   #isClosed = false;
   /** True if the send queue is full: `write` accepts no more bytes until `onDrain` is called. */
   #isFull = false;
+  #unsentBytesMax = UNSENT_BYTES_MAX;
   #isPaused = false;
   /** True if the peer will send no more bytes. */
   #hasPeerEnded = false;
@@ -134,13 +139,18 @@ class NodeSocket implements Socket {
     id: number,
     net: NetSocket,
     accept: Accept,
-    { buffers, relief }: { readonly buffers: BufferPool; readonly relief: MemoryRelief | null },
+    { buffers, relief, limitBuffers }: {
+      readonly buffers: BufferPool;
+      readonly relief: MemoryRelief | null;
+      readonly limitBuffers: LimitBuffers;
+    },
     state?: Secured | "handshake",
   ) {
     this.id = id;
     this.#net = net;
     this.#buffers = buffers;
     this.#relief = relief;
+    this.#limitBuffers = limitBuffers;
     this.#isInHandshake = state === "handshake";
     this.remote = { host: plainIp(net.remoteAddress), port: net.remotePort ?? 0 };
     this.local = { host: plainIp(net.localAddress), port: net.localPort ?? 0 };
@@ -188,7 +198,7 @@ class NodeSocket implements Socket {
     if (this.#isClosed || !this.#net.writable) return -1;
     this.#isFull ||= this.#isInHandshake;
     if (this.#isFull) return 0;
-    const taken = Math.min(bytes.length, UNSENT_BYTES_MAX - this.#net.writableLength);
+    const taken = Math.min(bytes.length, Math.max(0, this.#unsentBytesMax - this.#net.writableLength));
     if (taken < bytes.length) this.#isFull = true;
     if (taken === 0) return 0;
     const copy = this.#buffers.take(taken);
@@ -215,6 +225,11 @@ class NodeSocket implements Socket {
     this.#isPaused = false;
     if (!this.#isInHandshake) this.#setReading(true);
     if (this.#hasPeerEnded) this.end();
+  }
+
+  limitBuffers(bytes: number): void {
+    this.#unsentBytesMax = Math.min(UNSENT_BYTES_MAX, bytes);
+    if (!this.#net.destroyed) this.#limitBuffers((this.#net as { readonly _handle?: { readonly fd?: number } })._handle?.fd, bytes);
   }
 
   end(): void {
@@ -252,7 +267,7 @@ class NodeSocket implements Socket {
   }
 
   #sent(): void {
-    if (!this.#isFull || this.#isClosed || this.#net.writableLength > UNSENT_BYTES_MAX / 2) return;
+    if (!this.#isFull || this.#isClosed || this.#net.writableLength > this.#unsentBytesMax / 2) return;
     this.#isFull = false;
     this.#handler.onDrain();
   }

@@ -11,7 +11,6 @@ import {
   MEMORY_BYTES_FREE,
   MEMORY_PER_BYTE_MAX,
   MESSAGE_ELEMENTS_MAX,
-  REQUEST_ELEMENTS_MAX,
   REQUEST_NAME_COPIES_BYTES_MAX,
   STRING_BYTES_MAX,
   TAGGED_FIELDS_MAX,
@@ -29,12 +28,15 @@ export class Reader {
   context = "";
   /** Path of the field that is being decoded, for the text of a `DecodeError`. */
   field = "";
-  /** Whether the stricter limits for the requests of clients apply. */
-  isRequest = false;
+  /** Set for the request of a client, to which stricter limits apply: the maximum total number of its array elements. */
+  requestElementsMax: number | null = null;
+  /** Total number of the array elements so far. */
+  elements = 0;
+  /** Total size of the strings and byte fields so far. */
+  copiedBytes = 0;
   readonly #bytes: Uint8Array;
   readonly #end: number;
   #at: number;
-  #elements = 0;
   /** Remaining memory allowance for the decoded arrays of this message, in bytes. Each array subtracts its estimated size. */
   #memoryLeft: number;
   /** Length of the longest string beyond `TOPIC_NAME_LENGTH_MAX`, by the path of its struct. Null if there is no such string. */
@@ -276,9 +278,9 @@ export class Reader {
     if (count < 0 || count > ARRAY_ELEMENTS_MAX || count * elementBytesMin > this.#end - this.#at) {
       this.fail(`has a count of ${count}, which is not possible with ${this.#end - this.#at} remaining bytes`);
     }
-    this.#elements += count;
-    const elementsMax = this.isRequest ? REQUEST_ELEMENTS_MAX : MESSAGE_ELEMENTS_MAX;
-    if (this.#elements > elementsMax) this.fail(`makes more than ${elementsMax} array elements in one message`);
+    this.elements += count;
+    const elementsMax = this.requestElementsMax ?? MESSAGE_ELEMENTS_MAX;
+    if (this.elements > elementsMax) this.fail(`makes more than ${elementsMax} array elements in one message`);
     if (this.#longNames !== null) this.#checkNameCopies(count, this.#longNames);
     this.#memoryLeft -= count * elementMemory;
     if (this.#memoryLeft < 0) this.fail(`has a count of ${count}: too much memory for a message of its size`);
@@ -300,7 +302,8 @@ export class Reader {
     const length = this.#length(wireLength);
     if (length === null) return null;
     if (length > STRING_BYTES_MAX) this.fail(`has ${length} bytes, but a string can have at most ${STRING_BYTES_MAX}`);
-    if (length > TOPIC_NAME_LENGTH_MAX && this.isRequest) this.#noteLongName(length);
+    if (length > TOPIC_NAME_LENGTH_MAX && this.requestElementsMax !== null) this.#noteLongName(length);
+    this.copiedBytes += length;
     const start = this.#at;
     const end = start + length;
     const text = asciiText(this.#bytes, start, end);
@@ -326,6 +329,7 @@ export class Reader {
     if (length === null) return null;
     const start = this.#at;
     this.#at = start + length;
+    this.copiedBytes += length;
     return Uint8Array.prototype.slice.call(this.#bytes, start, this.#at);
   }
 

@@ -4,6 +4,7 @@
  */
 import type { NodeSettings } from "../../config/mod.ts";
 import { kafkaLimits, type NodeTuning, type RunningNode, storageSettings } from "../../node/mod.ts";
+import { MEMORY_BYTES } from "../machine.ts";
 import { Violation } from "../world.ts";
 
 const PARTIAL_REQUESTS = "bytes of incomplete requests";
@@ -17,13 +18,14 @@ export class ResourceLeakCheck {
   readonly #limits: Readonly<Record<string, number>>;
 
   constructor(config: NodeSettings, tuning: NodeTuning) {
-    const limits = { ...kafkaLimits(config.values), ...tuning.limits };
-    const storage = { ...storageSettings(config.values, false), ...tuning.storage };
+    const limits = { ...kafkaLimits(config.values, MEMORY_BYTES), ...tuning.limits };
+    const storage = { ...storageSettings(config.values, false, MEMORY_BYTES), ...tuning.storage };
     const queued = Math.max(BATCH_BYTES_MAX, storage.queueBytesMax + storage.queueBytesReserved);
     this.#limits = {
       "connections": limits.connectionsMax,
       "unanswered requests": limits.connectionsMax * limits.requestsInFlightMax,
       "request bytes": Math.max(limits.inFlightBytesHard, limits.inFlightBytesSoft),
+      "bytes of connections": limits.inFlightBytesHard,
       "fetched bytes": FETCHED_BYTES_MAX,
       "bytes in the commit queue": queued,
       "queued and unwritten bytes": storage.tailBytesLimit + Math.max(queued, storage.commitBytesMax),
@@ -60,6 +62,7 @@ export function heldAfterStop(node: RunningNode, openPaths: readonly string[]): 
 const FOR_CLIENTS = [
   "connections",
   PARTIAL_REQUESTS,
+  "bytes of connections",
   "unanswered requests",
   "parked fetches",
   "fetches that wait for memory",
@@ -74,6 +77,7 @@ function resourcesOf({ traffic, services: { fetchBudget, delayedFetches, storage
     "unanswered requests": traffic.requestsInFlight,
     "request bytes": traffic.budget.heldBytes + traffic.budget.partialBytes,
     [PARTIAL_REQUESTS]: traffic.budget.partialBytes,
+    "bytes of connections": traffic.connectionBytes,
     "unreleased request buffers": traffic.buffers.pieces,
     "parked fetches": delayedFetches.size,
     "fetches that wait for memory": fetchBudget.waiting,

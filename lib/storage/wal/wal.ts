@@ -65,6 +65,8 @@ const READY_FROM_SHARE = 15 / 16;
  */
 const PAUSE_SHARE = 3 / 4;
 const RESUME_SHARE = 1 / 2;
+/** Light producers are paused only when the commit queue is this full. */
+const RESERVE_SHARE = 7 / 8;
 
 const IDLE_ENTRIES_MAX = 4;
 const IDLE_ENTRIES_BYTES_MAX = 1024 * 1024;
@@ -126,6 +128,9 @@ export class Wal {
   }
   get paused(): boolean {
     return this.#paused;
+  }
+  get hasReserve(): boolean {
+    return this.#waitingBytes < this.#settings.queueBytesMax * RESERVE_SHARE;
   }
   get failure(): StorageFailed | null {
     return this.#failure;

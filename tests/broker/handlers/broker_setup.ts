@@ -51,7 +51,7 @@ export class TestBroker {
   openSlots = 0;
   readonly unansweredAppends = new UnansweredAppends(() => {
     this.openSlots++;
-    return { answer() {}, skip: () => void this.openSlots-- };
+    return { answer() {}, holds() {}, skip: () => void this.openSlots-- };
   });
   #nextProducerId = 1_000;
 

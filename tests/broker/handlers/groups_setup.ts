@@ -79,7 +79,7 @@ export class GroupClient {
       deadline: this.node.deadline(),
       bufferRef: unpooled,
       services: this.#services(),
-      unansweredAppends: new UnansweredAppends(() => ({ answer() {}, skip() {} })),
+      unansweredAppends: new UnansweredAppends(() => ({ answer() {}, skip() {}, holds() {} })),
       holdUntilSent: () => {},
       isGone: false,
       whenInterrupted: () => ({ cancel: () => {} }),

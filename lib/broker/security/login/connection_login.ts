@@ -151,6 +151,7 @@ export class ConnectionLogin implements SaslSession {
   /** Without a header, a response cannot carry an error. The client learns of a failure from the closed connection. */
   #answerRaw(message: Uint8Array): void {
     const slot = this.#host.replies.open();
+    slot.holds(message.length);
     this.authenticate(message, this.#io.deadlines.in("login", this.#timeoutMs)).then(({ error, authBytes }) => {
       if (error !== "NONE") return slot.skip();
       const frame = new Uint8Array(FRAME_PREFIX_BYTES + authBytes.length);

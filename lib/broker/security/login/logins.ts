@@ -27,6 +27,8 @@ import { PASSWORD_LENGTH_MAX, USER_NAME_LENGTH_MAX } from "./users.ts";
 /** The texts of Apache Kafka, which some clients look for. */
 const WRONG_PASSWORD = "Invalid username or password";
 const FAILED = "Authentication failed";
+/** Maximum size of the first message of SCRAM, which stays in memory until the login ends. Clients send about 100 bytes. */
+const SCRAM_BYTES_MAX = 4 * 1024;
 /** Maximum length of a client's text in the audit log. */
 const LOGGED_LENGTH_MAX = 200;
 
@@ -182,6 +184,7 @@ export class Logins {
   }
 
   async #scram(attempt: Attempt, mechanism: ScramMechanism, first: Uint8Array, deadline: Deadline): ReturnType<SaslStep> {
+    if (first.length > SCRAM_BYTES_MAX) throw new SaslFailed(`the first message of SCRAM is longer than ${SCRAM_BYTES_MAX} bytes`);
     const server = new ScramServer(mechanism, first, this.#io.random("scram-nonce").bytes(SCRAM_RANDOM_BYTES).toHex());
     const { user } = server;
     claim(attempt, user, server.authorizationId);

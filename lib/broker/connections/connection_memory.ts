@@ -1,0 +1,99 @@
+/**
+ * Adds up the memory that connections hold, and gives each an equal part when it is scarce (docs/decisions/73_memory_budget.md).
+ * Closing a connection is the last resort: bytes that have left a socket cannot be put back, and a reply cannot be withdrawn.
+ */
+
+/** Requests in progress may use this fraction of the memory before a connection is held to its part of it. */
+const IN_PROGRESS_SHARE = 1 / 6;
+/** Connections are closed until this fraction of the memory is in use, so that the next bytes do not close another one. */
+const RELIEVED_SHARE = 7 / 8;
+/** A connection has two socket buffers, and Linux doubles the size that a program sets. */
+const BUFFERS_PER_CONNECTION = 4;
+/** Smaller socket buffers would hardly carry any data. */
+const BUFFER_BYTES_MIN = 16 * 1024;
+/** If a socket buffer may have this size, the system chooses the size itself. */
+const AUTOMATIC_BUFFER_BYTES = 1024 * 1024;
+
+export interface MemoryHolder {
+  /** Limits each of the socket's two buffers. Infinity lets the system choose. */
+  limitBuffers(bytes: number): void;
+  /** Closes the connection at once. It must call `remove`. */
+  evict(why: string): void;
+}
+
+/** The memory of one connection. */
+export interface Holding {
+  readonly holder: MemoryHolder;
+  /** Received bytes that are not handled yet, requests in progress, and unsent replies without their records. */
+  bytes: number;
+  /** The part of `bytes` that belongs to requests in progress. */
+  inProgressBytes: number;
+}
+
+export class ConnectionMemory {
+  readonly #limitBytes: number;
+  readonly #holdings = new Set<Holding>();
+  #usedBytes = 0;
+  #inProgressBytes = 0;
+  /** The socket buffers are sized for this many connections. A power of two. */
+  #sizedFor = 1;
+  #isEvicting = false;
+
+  constructor(limitBytes: number) {
+    this.#limitBytes = limitBytes;
+  }
+
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
+  /** Memory that the requests in progress of one connection may use before its next request must wait. */
+  get inProgressBytesMax(): number {
+    const totalMax = this.#limitBytes * IN_PROGRESS_SHARE;
+    return this.#inProgressBytes <= totalMax ? totalMax : totalMax / this.#holdings.size;
+  }
+
+  add(holder: MemoryHolder): Holding {
+    const holding = { holder, bytes: 0, inProgressBytes: 0 };
+    this.#holdings.add(holding);
+    if (this.#holdings.size > this.#sizedFor) this.#resizeBuffers(this.#sizedFor * 2);
+    if (this.#bufferBytes < Infinity) holder.limitBuffers(this.#bufferBytes);
+    return holding;
+  }
+
+  remove(holding: Holding): void {
+    this.update(holding, 0, 0);
+    this.#holdings.delete(holding);
+    if (this.#sizedFor > 1 && this.#holdings.size * 4 <= this.#sizedFor) this.#resizeBuffers(this.#sizedFor / 2);
+  }
+
+  /** Notes what a connection holds now. If the total exceeds the limit, closes the connections that hold most. */
+  update(holding: Holding, bytes: number, inProgressBytes: number): void {
+    this.#usedBytes += bytes - holding.bytes;
+    this.#inProgressBytes += inProgressBytes - holding.inProgressBytes;
+    holding.bytes = bytes;
+    holding.inProgressBytes = inProgressBytes;
+    if (this.#usedBytes > this.#limitBytes && !this.#isEvicting) this.#evictLargest();
+  }
+
+  get #bufferBytes(): number {
+    const part = Math.floor(this.#limitBytes / this.#sizedFor / BUFFERS_PER_CONNECTION);
+    return part >= AUTOMATIC_BUFFER_BYTES ? Infinity : Math.max(part, BUFFER_BYTES_MIN);
+  }
+
+  #resizeBuffers(connections: number): void {
+    const before = this.#bufferBytes;
+    this.#sizedFor = connections;
+    const bytes = this.#bufferBytes;
+    if (bytes !== before) { for (const { holder } of this.#holdings) holder.limitBuffers(bytes); }
+  }
+
+  #evictLargest(): void {
+    this.#isEvicting = true;
+    for (const { holder, bytes } of [...this.#holdings].sort((a, b) => b.bytes - a.bytes)) {
+      if (this.#usedBytes <= this.#limitBytes * RELIEVED_SHARE) break;
+      holder.evict(`the memory for requests is exhausted, and this client holds most of it: ${bytes} of ${this.#limitBytes} bytes`);
+    }
+    this.#isEvicting = false;
+  }
+}

@@ -381,7 +381,7 @@ const writeAheadLog = [
 
 const memory = [
   long("memory.limit.bytes", -1, "Memory that the node may use; -1 is the limit of its container, or else the memory of the machine", {
-    min: -1,
+    form: { accepted: "-1, or at least 100000000", matches: /^(?:-1|[1-9]\d{8,})$/ },
     ...own,
   }),
   long("memory.soft.limit.bytes", 160 << 20, "Resident memory above which garbage collection runs early; 0 disables this", {

@@ -15,3 +15,4 @@ export { MarkerWriter } from "./transactions/marker_writer.ts";
 export { transactionSettings } from "./transactions/settings.ts";
 export { Transactions } from "./transactions/transactions.ts";
 export type { MarkerResults, PartitionMarkers, RemoteMarkers, TransactionCoordinator, TransactionStats } from "./transactions/types.ts";
+export { namePattern } from "./name_pattern.ts";

@@ -1,26 +1,18 @@
 /** Lets consumer groups look up topics in the cluster metadata, including the topics that match a regular expression. */
-import { createRequire } from "node:module";
 import type { Controller } from "../controller/types.ts";
 import type { Uuid } from "../protocol/ids.ts";
 import type { Topics } from "../state/groups/mod.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
+import { namePattern } from "./name_pattern.ts";
 import type { MaySee } from "./types.ts";
 
 /** Maximum number of cached regular expressions. When the cache is full, the oldest entry is evicted. */
 const REGEXES_MAX = 1_000;
 
-type Matches = (topic: string) => boolean;
-
-interface Found {
-  /** Null if the expression is invalid. */
-  readonly matches: Matches | null;
-  /** Cached names of the matching topics, in ascending order. Reset to null when a topic is created or deleted. */
-  topics: readonly string[] | null;
-}
-
 export class TopicsOfGroups implements Topics {
   readonly #controller: Controller;
-  readonly #regexes = new Map<string, Found>();
+  /** The sorted names that each expression matches, or null for an invalid one. A compiled expression is not kept: it can take megabytes. */
+  readonly #regexes = new Map<string, readonly string[] | null>();
   /** The ACLs at the latest change of `version`. They decide which topics a regular expression matches. */
   #access: { readonly image: unknown; readonly revision: number } | null = null;
   version = 0;
@@ -45,7 +37,7 @@ export class TopicsOfGroups implements Topics {
     }
     if (topicsCreated.length + topicsDeleted.length + topicsChanged.length === 0) return;
     this.version++;
-    if (topicsCreated.length + topicsDeleted.length > 0) { for (const found of this.#regexes.values()) found.topics = null; }
+    if (topicsCreated.length + topicsDeleted.length > 0) this.#regexes.clear();
   }
 
   /** Returns a view in which regular expressions match only the topics that a client may see. */
@@ -54,14 +46,13 @@ export class TopicsOfGroups implements Topics {
   }
 
   matching(regex: string): readonly string[] | null {
-    let found = this.#regexes.get(regex);
-    if (found === undefined) {
-      if (this.#regexes.size >= REGEXES_MAX) this.#regexes.delete(this.#regexes.keys().next().value!);
-      this.#regexes.set(regex, found = { matches: compile(regex), topics: null });
-    }
-    const { matches } = found;
-    if (matches === null) return null;
-    return found.topics ??= [...this.byName.keys()].filter(matches).sort();
+    const known = this.#regexes.get(regex);
+    if (known !== undefined) return known;
+    if (this.#regexes.size >= REGEXES_MAX) this.#regexes.delete(this.#regexes.keys().next().value!);
+    const matches = namePattern(regex);
+    const topics = matches === null ? null : [...this.byName.keys()].filter(matches).sort();
+    this.#regexes.set(regex, topics);
+    return topics;
   }
 }
 
@@ -83,24 +74,4 @@ class VisibleTopics implements Topics {
   matching(regex: string): readonly string[] | null {
     return this.all.matching(regex)?.filter(this.maySee) ?? null;
   }
-}
-
-/** Returns a function that checks whether a whole name matches. Returns null if the expression is invalid. */
-function compile(regex: string): Matches | null {
-  const { RE2JS, RE2JSException } = re2();
-  try {
-    const pattern = RE2JS.compile(regex);
-    return (topic) => pattern.matches(topic);
-  } catch (error) {
-    if (error instanceof RE2JSException) return null;
-    throw error;
-  }
-}
-
-/**
- * Loads `re2js` on first use, because few groups subscribe by regular expression. Keep the literal `require` call: Bun's compiler needs it
- * to bundle the package.
- */
-function re2(): typeof import("re2js") {
-  return (typeof require === "function" ? require("re2js") : createRequire(import.meta.url)("re2js")) as typeof import("re2js");
 }

@@ -16,9 +16,13 @@ export const memoryLimit = ({ memoryLimitBytes }: BrokerSettings, io: Pick<Io, "
 
 /** The largest cache of segment indexes, as a fraction of the node's memory. */
 const INDEX_CACHE_SHARE = 1 / 32;
+/** The most replayed records that a start keeps in memory, as a fraction of the node's memory. */
+const RECOVERY_SHARE = 1 / 8;
+
+/** Returns `wanted`, or a fraction of the node's memory if that is less. */
+const fitting = (wanted: number, memoryBytes: number, share: number): number => Math.min(wanted, Math.floor(memoryBytes * share));
 
 export function storageSettings(settings: BrokerSettings, inMemory: boolean, memoryBytes: number): StorageSettings {
-  const cacheBytesMax = Math.floor(memoryBytes * INDEX_CACHE_SHARE);
   return {
     ...DEFAULT_STORAGE_SETTINGS,
     nodeId: settings.nodeId,
@@ -34,7 +38,8 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean, mem
     producersPerLogMax: settings.producersPerPartitionMax,
     retentionCheckMs: toNumberOrInfinity(settings.logRetentionCheckIntervalMs),
     compactionBufferBytes: toNumberOrInfinity(settings.logCleanerDedupeBufferSize),
-    indexCacheBytes: Math.min(DEFAULT_STORAGE_SETTINGS.indexCacheBytes, cacheBytesMax),
+    indexCacheBytes: fitting(DEFAULT_STORAGE_SETTINGS.indexCacheBytes, memoryBytes, INDEX_CACHE_SHARE),
+    recoveryMemoryBytes: fitting(DEFAULT_STORAGE_SETTINGS.recoveryMemoryBytes, memoryBytes, RECOVERY_SHARE),
     scrubBytesPerSecond: toNumberOrInfinity(settings.logScrubBytesPerSecond),
     scrubIntervalMs: toNumberOrInfinity(settings.logScrubIntervalMs),
     log: logOf("storage"),
@@ -106,14 +111,13 @@ const TURN_MS_MAX = 50;
 /** @param memoryBytes the memory of the node, which may be Infinity. */
 export function kafkaLimits(settings: BrokerSettings, memoryBytes: number) {
   const soft = requestBytesSoft(settings);
-  const fitting = (wanted: number, share: number) => Math.min(wanted, Math.floor(memoryBytes * share));
-  const frameBytesMax = fitting(settings.socketRequestMaxBytes, FRAME_SHARE);
+  const frameBytesMax = fitting(settings.socketRequestMaxBytes, memoryBytes, FRAME_SHARE);
   return {
     frameBytesMax,
-    plainFrameBytesMax: fitting(frameBytesMax, PLAIN_FRAME_SHARE),
+    plainFrameBytesMax: fitting(frameBytesMax, memoryBytes, PLAIN_FRAME_SHARE),
     lightFrameBytesMax: Math.min(DEFAULT_LIMITS.lightFrameBytesMax, Math.floor(Math.min(soft, settings.walQueueBytesMax) / 16)),
-    requestElementsMax: fitting(DEFAULT_LIMITS.requestElementsMax, 1 / BYTES_PER_ELEMENT),
-    responseBytesMax: fitting(DEFAULT_LIMITS.responseBytesMax, FRAME_SHARE),
+    requestElementsMax: fitting(DEFAULT_LIMITS.requestElementsMax, memoryBytes, 1 / BYTES_PER_ELEMENT),
+    responseBytesMax: fitting(DEFAULT_LIMITS.responseBytesMax, memoryBytes, FRAME_SHARE),
     inFlightBytesSoft: soft,
     inFlightBytesResume: Math.floor(soft * 2 / 3),
     // Must hold the soft limit, and the requests that may exceed it.
@@ -122,7 +126,7 @@ export function kafkaLimits(settings: BrokerSettings, memoryBytes: number) {
     unsentBytesMax: settings.connectionOutputBytesMax,
     unsentBytesTotal: memoryShare("fetches", memoryBytes),
     idleMs: toNumberOrInfinity(settings.connectionsMaxIdleMs),
-    connectionsMax: fitting(settings.maxConnections, 1 / BYTES_PER_CONNECTION),
+    connectionsMax: fitting(settings.maxConnections, memoryBytes, 1 / BYTES_PER_CONNECTION),
     connectionsPerIpMax: settings.maxConnectionsPerIp,
     acceptsPerSecondMax: settings.maxConnectionCreationRate,
     turnMsMax: TURN_MS_MAX,
@@ -132,5 +136,5 @@ export function kafkaLimits(settings: BrokerSettings, memoryBytes: number) {
 export const fetchSessionLimits = (settings: BrokerSettings, memoryBytes: number): typeof FETCH_SESSION_LIMITS => ({
   ...FETCH_SESSION_LIMITS,
   slots: settings.maxIncrementalFetchSessionCacheSlots,
-  totalPartitionsMax: Math.min(FETCH_SESSION_LIMITS.totalPartitionsMax, Math.floor(memoryBytes / BYTES_PER_ELEMENT)),
+  totalPartitionsMax: fitting(FETCH_SESSION_LIMITS.totalPartitionsMax, memoryBytes, 1 / BYTES_PER_ELEMENT),
 });

@@ -20,3 +20,4 @@ export * from "./suggestion.ts";
 export * from "./topics.ts";
 export * from "./transaction_states.ts";
 export * from "./wire/mod.ts";
+export { expandedLength, foldsTooMuch } from "./regex_cost.ts";

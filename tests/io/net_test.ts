@@ -254,16 +254,3 @@ describe("real net", () => {
     expect(urls).toEqual(["http://localhost/readyz?a=1"]);
   });
 });
-
-test.skipIf(typeof Bun === "undefined" || process.platform !== "linux")("limitBuffers() limits the size of received chunks", async () => {
-  const { client, server, listener } = await pair();
-  open.push(listener);
-  server.socket.limitBuffers!(48 * 1024);
-  const bytes = new Uint8Array(16 * 1024 * 1024);
-  let sent = 0;
-  const send = () => void (sent += client.socket.write(bytes.subarray(sent)));
-  client.onDrain = send;
-  send();
-  await server.until(bytes.length);
-  expect(Math.max(...server.received.map(({ length }) => length))).toBeLessThanOrEqual(3 * 48 * 1024);
-});

@@ -76,3 +76,26 @@ test("the memory of a large chunk is free as soon as onData() has returned", asy
   expect(large.length).toBeGreaterThan(0);
   expect(large.map(({ length }) => length)).toEqual(large.map(() => 0));
 });
+
+test("limitBuffers() limits the size of received chunks on Linux, and loses no bytes anywhere", async () => {
+  const tcp = bunTcp(null);
+  const bytes = new Uint8Array(16 * 1024 * 1024);
+  const complete = Promise.withResolvers<void>();
+  let [sent, received, largest] = [0, 0, 0];
+  const listener = await tcp.listen({ host: "127.0.0.1", port: 0 }, (socket) => {
+    socket.limitBuffers!(48 * 1024);
+    return {
+      ...accept(socket),
+      onData({ length }) {
+        largest = Math.max(largest, length);
+        if ((received += length) === bytes.length) complete.resolve();
+      },
+    };
+  });
+  open.push(listener);
+  const send = () => void (sent += client.write(bytes.subarray(sent)));
+  const client = await tcp.dial(listener.address, (socket) => ({ ...accept(socket), onDrain: send }), () => false);
+  send();
+  await complete.promise;
+  if (process.platform === "linux") expect(largest).toBeLessThanOrEqual(3 * 48 * 1024);
+});

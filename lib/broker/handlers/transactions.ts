@@ -6,9 +6,9 @@ import { DescribeTransactions, errorCode, type KafkaErrorName, ListTransactions,
 import { type StoredTransaction, type TransactionStateName } from "../../state/transactions/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
 import { listTransactionsError } from "../error_mapping.ts";
-import { both, denial, filtered, maySee, perItem } from "../security/access/rules.ts";
+import { both, checkedByHandler, denial, filtered, maySee, perItem } from "../security/access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
-import { patternOf } from "../patterns.ts";
+import { namePattern } from "../../coordinator/mod.ts";
 
 const STATES: ReadonlySet<string> = new Set(TRANSACTION_STATES);
 
@@ -37,19 +37,17 @@ export const transactions: readonly AnyHandler[] = [
 
   handler({
     api: ListTransactions,
-    access: filtered((response, context) => ({
-      ...response,
-      transactionStates: response.transactionStates.filter(({ transactionalId }) => maySee(context, "transactional-id", transactionalId)),
-    })),
-    async handle({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }, { services, deadline }) {
+    access: checkedByHandler(),
+    async handle({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }, context) {
+      const { services, deadline } = context;
       const unknownStateFilters = stateFilters.filter((state) => !STATES.has(state));
       const refused = (error: KafkaErrorName) => ({
         errorCode: errorCode(listTransactionsError(error)),
         unknownStateFilters,
         transactionStates: [],
       });
-      const pattern = transactionalIdPattern === null || transactionalIdPattern === "" ? null : await patternOf(transactionalIdPattern);
-      if (pattern === "invalid") return refused("INVALID_REGULAR_EXPRESSION");
+      const isWanted = transactionalIdPattern === null || transactionalIdPattern === "" ? () => true : namePattern(transactionalIdPattern);
+      if (isWanted === null) return refused("INVALID_REGULAR_EXPRESSION");
       // With outdated metadata, this node may have missed its election as a coordinator.
       if (!await services.controller.current(deadline)) return refused("COORDINATOR_NOT_AVAILABLE");
       const { error, transactions } = services.transactions.list();
@@ -63,7 +61,7 @@ export const transactions: readonly AnyHandler[] = [
         (producerIds.size === 0 || producerIds.has(stored.producerId)) &&
         // Producers without a transaction have the start time -1, so they match every duration, as in Apache Kafka.
         (durationFilter < 0 || stored.startedMs < startedBefore) &&
-        (pattern === null || pattern.matches(transactionalId))
+        maySee(context, "transactional-id", transactionalId) && isWanted(transactionalId)
       );
       return {
         errorCode: 0,

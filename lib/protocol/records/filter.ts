@@ -1,5 +1,6 @@
 /** Decides whether a record matches a search. The HTTP API and the command line share this filter. A filter is never executed as code. */
 import { isExactNumber, mayHaveInexactNumber } from "../exact_json.ts";
+import { expandedLength, foldsTooMuch, WIDE_RANGES_MAX } from "../regex_cost.ts";
 import { type Comparison, JSON_NUMBER, parseComparison } from "./comparison.ts";
 import type { RecordHeader } from "./record.ts";
 
@@ -94,12 +95,9 @@ function containing(text: string): Condition {
 
 /** Maximum number of instructions of a compiled expression. Matching takes up to one step for each instruction and byte. */
 const PROGRAM_SIZE_MAX = 1_000;
-/** To ignore case, the compiler visits each character of a range. A wide range takes milliseconds. */
-const WIDE_RANGES_MAX = 8;
-const WIDE_RANGE_END = /-(?:\\x\{|\\?[\u0800-\u{10ffff}])/gu;
 
 async function matching(source: string): Promise<Condition> {
-  if (/\(\?[a-zA-Z]*i/.test(source) && (source.match(WIDE_RANGE_END)?.length ?? 0) > WIDE_RANGES_MAX) {
+  if (foldsTooMuch(source)) {
     throw new InvalidFilter("regex", `case-sensitive, or have at most ${WIDE_RANGES_MAX} ranges of characters beyond U+07FF`);
   }
   const { RE2JS, RE2JSSyntaxException } = await import("re2js");
@@ -114,27 +112,6 @@ async function matching(source: string): Promise<Condition> {
     if (error instanceof RE2JSSyntaxException) throw new InvalidFilter("regex", `an expression in RE2 syntax (${error.message})`);
     throw error;
   }
-}
-
-/** Matches a counted repetition, flags, quoted text, an escape, a class, or any other character. */
-const REGEX_TOKEN =
-  /\{(\d+)(?:,(\d*))?\}|(\(\?[\w-]*\)|\\Q\\E)|\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\[pP]?.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]?|./gs;
-
-/** Estimates the number of characters and classes in an expression whose counted repetitions are written out. */
-export function expandedLength(source: string): number {
-  const outer: number[] = [];
-  let length = 0;
-  /** Length of the part to which a repetition would apply. */
-  let last = 0;
-  for (const [token, min, max, flags] of source.matchAll(REGEX_TOKEN)) {
-    if (min !== undefined) {
-      const repeated = last * Math.max(1, Number(max || min));
-      [length, last] = [length - last + repeated, repeated];
-    } else if (token === "(") outer.push(length);
-    else if (token === ")") last = length - (outer.pop() ?? 0);
-    else if (flags === undefined && !"*+?".includes(token)) length += last = token.startsWith("\\Q") ? token.length : 1;
-  }
-  return length;
 }
 
 const ORDERS: Readonly<Record<Exclude<Comparison["operator"], "!=">, (order: number) => boolean>> = {

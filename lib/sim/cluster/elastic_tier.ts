@@ -64,17 +64,7 @@ export const elasticTier: Tier = {
       workloads.push(needsCopies ? { ...plan, knobs: { ...plan.knobs, lowestMinInSync: 2 } } : plan);
     }
     const { "default.replication.factor": _, ...inherited } = base.knobs;
-    // If usual syncs counted as stalls, one of many nodes would be fenced at any time, also after the faults have ended.
-    const stallMs = inherited["wal.sync.stall.ms"];
-    const stall = stallMs !== undefined && { "wal.sync.stall.ms": Math.max(stallMs, Math.ceil(inherited["disk.syncMsRare"] ?? 0)) };
-    return {
-      ...base,
-      tier: "elastic",
-      nodes,
-      knobs: { ...inherited, ...stall, ...knobs },
-      workloads,
-      faults: faults.sort((a, b) => a.at - b.at),
-    };
+    return { ...base, tier: "elastic", nodes, knobs: { ...inherited, ...knobs }, workloads, faults: faults.sort((a, b) => a.at - b.at) };
   },
 
   run: (plan, trace = false) => new BrokerRun(plan, trace).run(),

@@ -8,6 +8,8 @@ import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "../io/mod.
 import type { NodeId } from "../protocol/mod.ts";
 import { CorruptLog, CorruptRaft, DAMAGED_FOLDER, type DirectoryRepair, type NodeStorage, RETIRED } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
+import { removalOf } from "./roster.ts";
+import { SettingsRefused } from "./start_attempt.ts";
 
 /** Time for which a node with damaged files waits for the other nodes. After a power failure, they may start later than this node. */
 const ASK_MS = 20_000;
@@ -94,8 +96,8 @@ export interface RepairOptions {
   readonly directory: string;
   /** Opens the storage. @throws {CorruptLog} */
   readonly open: (repair: DirectoryRepair | null) => Promise<NodeStorage>;
-  /** Creates connections to the other nodes that are not started yet. */
-  readonly network: () => Promise<PeerNetwork>;
+  /** Creates connections to the other nodes that are not started yet. They call `removed` if the cluster has removed this node. */
+  readonly network: (removed: () => void) => Promise<PeerNetwork>;
   readonly interrupted: AbortSignal | undefined;
 }
 
@@ -103,7 +105,7 @@ export interface RepairOptions {
  * Opens the storage of a node of a cluster. If the WAL or Raft's files are damaged, and the other nodes have everything that they may have
  * contained, sets these files aside.
  * @param first the repair to begin with, if one is known to be needed.
- * @throws {CorruptLog} if that is not safe. @throws {RepairPostponed}
+ * @throws {CorruptLog} if that is not safe. @throws {RepairPostponed} @throws {SettingsRefused} if the node was removed.
  */
 export async function openOrRepair(options: RepairOptions, first: DirectoryRepair | null): Promise<NodeStorage> {
   const tried = new Set<DirectoryRepair>();
@@ -116,7 +118,7 @@ export async function openOrRepair(options: RepairOptions, first: DirectoryRepai
       if (tried.has(repair)) throw error;
       tried.add(repair);
       log("warn", "Files are damaged. Asking the other nodes whether this node can recover from them", { cause: error.damage });
-      const answer = await askController(await options.network(), options.interrupted);
+      const answer = await askController(options);
       const refusal = `${error.damage}. Nothing was changed`;
       if (answer === null) throw new RepairPostponed(`${refusal}. ${NO_ANSWER}`, { cause: error });
       if (repair === "wal" && answer.onlyCopies !== null) {
@@ -128,14 +130,17 @@ export async function openOrRepair(options: RepairOptions, first: DirectoryRepai
   }
 }
 
-/** Asks the controller of which partitions only this node has all records. Returns null if there is no answer. Closes `network`. */
-async function askController(network: PeerNetwork, interrupted?: AbortSignal): Promise<{ readonly onlyCopies: string | null } | null> {
+/** Asks the controller of which partitions only this node has all records. Returns null if there is no answer. */
+async function askController({ network: create, interrupted }: RepairOptions): Promise<{ readonly onlyCopies: string | null } | null> {
+  let isRemoved = false;
+  const network = await create(() => isRemoved = true);
   const { io } = network.context;
   const commands = new RemoteCommands(network);
   const deadline = io.deadlines.in("ask the controller", ASK_MS);
   network.connect();
   try {
     for (let attempt = 0; io.clock.mono() < deadline.at && interrupted?.aborted !== true; attempt++) {
+      if (isRemoved) throw new SettingsRefused(`Cannot start: ${removalOf(network.nodeId)}`);
       const id = network.others[attempt % network.others.length]!;
       try {
         // Only a controller answers, so the other nodes are a majority and have all committed metadata.

@@ -48,6 +48,11 @@ export function nodeListOf({ nodeId: id, list, cluster }: Seat): NodeList {
   return new NodeList({ id, address: cluster.advertised }, configured, list);
 }
 
+/** Returns why a node that the cluster has removed cannot run, and what to do. */
+export const removalOf = (id: NodeId): string =>
+  `node ${id} was removed from the cluster. Its data directory is no longer needed. ` +
+  'To add this machine again, start it with an empty directory and "--join"';
+
 export interface RosterOptions {
   readonly io: Io;
   readonly seat: Seat;
@@ -117,11 +122,9 @@ export class Roster {
 
   /** Ends this process or its start, because the cluster has removed the node. */
   removed(): void {
-    const why = `node ${this.#options.seat.nodeId} was removed from the cluster. Its data directory is no longer needed. ` +
-      'To add this machine again, start it with an empty directory and "--join"';
     if (this.#phase === "running" && this.#exit === null) log("info", "This node was removed from the cluster, and stops in a moment");
     this.#isRemoved = true;
-    this.#end(why, 0, EXIT_MS);
+    this.#end(removalOf(this.#options.seat.nodeId), 0, EXIT_MS);
   }
 
   /** Ends a first node that has lost its data and has started a new cluster. Clients of the old cluster would otherwise write to it. */

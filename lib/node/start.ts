@@ -109,8 +109,6 @@ import {
 } from "../storage/mod.ts";
 import { logOf, type LogRing } from "../telemetry/mod.ts";
 
-const log = logOf("node");
-
 export interface NodeOptions {
   readonly io: Io;
   readonly config: NodeSettings;
@@ -357,9 +355,9 @@ async function openDataDirectory(context: StartContext, repair: DirectoryRepair 
   const topicNames = new TopicNameLog(options.log);
   attempt.onFailure(() => topicNames.release());
   const open = (repair: DirectoryRepair | null) => openStorage(io, { ...options, log: topicNames.log, repair }, directory, false);
-  const network = async () => {
+  const network = async (removed: () => void) => {
     const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
-    const cluster = { nodes: nodeListOf(seat!), removed: () => log("warn", "This node was removed from the cluster") };
+    const cluster = { nodes: nodeListOf(seat!), removed };
     return peerNetwork(io, { security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null, cluster }, seat!, settings);
   };
   const hasOthers = seat !== null && nodeListOf(seat).nodes.some(({ id }) => id !== nodeId);

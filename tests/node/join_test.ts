@@ -6,6 +6,7 @@ import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { TestAuthority } from "../security/certificates.ts";
 import { DIRECTORY, joining, peerAddressOf, TestCluster } from "../support/cluster.ts";
+import { changeByte } from "../support/files.ts";
 import { allInSync, createTopic, inEachPartition, readAll, startWithOrders, useLog, write } from "./orders.ts";
 
 const collectLog = useLog();
@@ -103,7 +104,7 @@ test("a first node that has lost its data does not serve a second cluster while 
   expect(await readAll(cluster)).toEqual(inEachPartition("before"));
 });
 
-test("a removed node exits, and cannot start again with its directory", async () => {
+test("a removed node exits, and cannot start again with its directory, also if that is damaged", async () => {
   await using cluster = await startFirst();
   await cluster.join();
   const exit = cluster.nextFailure();
@@ -112,6 +113,8 @@ test("a removed node exits, and cannot start again with its directory", async ()
   expect(await exit).toStartWith("Node 2: node 2 was removed from the cluster");
   cluster.kill(2);
   cluster.failures.length = 0;
+  await expect(cluster.start(2)).rejects.toThrow("Cannot start: node 2 was removed from the cluster");
+  await changeByte(cluster.disk(2), `${DIRECTORY}/raft/state`, () => 20);
   await expect(cluster.start(2)).rejects.toThrow("Cannot start: node 2 was removed from the cluster");
   expect((await cluster.join(NO_ID)).services.nodeId).toBe(nodeId(3));
 });

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import type { RunningNode } from "../../lib/node/mod.ts";
 import { type NodeId, nodeId } from "../../lib/protocol/mod.ts";
 import { ClusterChecks } from "../../lib/sim/cluster/checks.ts";
+import type { PartitionImage } from "../../lib/state/mod.ts";
 import type { World } from "../../lib/sim/world.ts";
 import { partitionState, TOPIC_ID } from "../replication/partition_setup.ts";
 
@@ -14,7 +15,7 @@ function nodeWith(id: NodeId, epoch: number, isr: readonly NodeId[], end: number
   const brokers = new Map([ONE, TWO, THREE].map((broker) => [broker, { id: broker, fenced: false }]));
   const place = { topicId: TOPIC_ID, topic: "log", partition: 0, leaderEpoch: 4, isLeader: id === TWO };
   const partition = { ...place, highWatermark: end, logEndOffset: end, isHighWatermarkCurrent: true };
-  const controller = { image: { index: epoch, topics, brokers }, stateHash: `${epoch}`, onApplied() {} };
+  const controller = { image: { index: epoch, topics, brokers }, stateHash: `${epoch}`, onApplied() {}, changeInSync() {} };
   return { controller, services: { nodeId: id, partitions: { all: () => [partition] } } } as unknown as RunningNode;
 }
 
@@ -25,4 +26,21 @@ test("a node that learns late of an older state does not change which replicas m
   for (const node of nodes) checks.watch(node);
   checks.checkCommitted(nodes);
   expect(failures).toEqual([]);
+});
+
+test.each([
+  ["accepts", [TWO], []],
+  ["refuses", [TWO, THREE], [expect.stringContaining("is in sync only on the nodes 2 after a move")]],
+])("the check %s the end of a move with one in-sync replica if the leader has asked for %j", (_, isr, expected) => {
+  const failures: string[] = [];
+  const checks = new ClusterChecks({ fail: (why: string) => void failures.push(why) } as unknown as World);
+  const [before, after] = [nodeWith(TWO, 1, [ONE, TWO, THREE], 0), nodeWith(TWO, 3, [TWO], 0)];
+  const stateOf = ({ controller }: RunningNode): PartitionImage => controller.image.topics.get("log")!.partitions[0]!;
+  const { leaderEpoch } = Object.assign(stateOf(before), { removing: [THREE] });
+  Object.assign(stateOf(after), { replicas: [ONE, TWO], leaderEpoch: leaderEpoch + 1 });
+  checks.watch(before);
+  const change = { topicId: TOPIC_ID, partition: 0, leaderEpoch, partitionEpoch: 1, isr, endsMove: true } as const;
+  void before.controller.changeInSync([change], { op: "test", at: Infinity });
+  checks.watch(after);
+  expect(failures).toEqual(expected);
 });

@@ -31,6 +31,8 @@ export class ClusterChecks {
   readonly #highWatermarks = new Map<string, { readonly highWatermark: number; readonly leaderEpoch: number }>();
   /** Last known state of each partition. */
   readonly #partitions = new Map<string, PartitionImage>();
+  /** Replicas that a leader has asked to remove from the in-sync replicas because they are slow, by partition and partition epoch. */
+  readonly #slow = new Map<string, readonly NodeId[]>();
 
   /** Whether the clocks of the nodes drift. If so, the check for stale reads is skipped, because leader leases rely on accurate clocks. */
   readonly #hasDrift: boolean;
@@ -47,6 +49,17 @@ export class ClusterChecks {
     this.#voters.watch(node);
     this.#checkMetadata(controller.image, controller.stateHash);
     controller.onApplied((_, image) => this.#checkMetadata(image, controller.stateHash));
+    // The entry that ends a move does not show whether a removed replica was still in sync. Only the leader's request does.
+    const changeInSync = controller.changeInSync.bind(controller);
+    controller.changeInSync = (changes, deadline) => {
+      for (const { topicId, partition, partitionEpoch, isr, endsMove } of changes) {
+        if (endsMove !== true) continue;
+        const key = `${topicId}-${partition}/${partitionEpoch}`;
+        const before = this.#partitions.get(`${topicId}-${partition}`)?.isr ?? [];
+        this.#slow.set(key, [...this.#slow.get(key) ?? [], ...before.filter((id) => !isr.includes(id))]);
+      }
+      return changeInSync(changes, deadline);
+    };
   }
 
   #checkMetadata(image: MetadataImage, hash: string): void {
@@ -59,7 +72,9 @@ export class ClusterChecks {
         const { partition, leader, leaderEpoch } = state;
         const before = this.#partitions.get(`${topicId}-${partition}`);
         if (before === state) continue;
-        const problem = problemOf(image, state) ?? (before === undefined || name === UNCLEAN_TOPIC ? null : problemOfChange(before, state));
+        const slow = this.#slow.get(`${topicId}-${partition}/${before?.partitionEpoch}`) ?? [];
+        const problem = problemOf(image, state) ??
+          (before === undefined || name === UNCLEAN_TOPIC ? null : problemOfChange(before, state, slow));
         if (problem !== null) this.#world.fail(`in-sync replicas: ${name}-${partition} ${problem} after entry ${image.index}`);
         // Nodes apply metadata changes at different times, so an older state may be reported after a newer one.
         if (before === undefined || state.partitionEpoch > before.partitionEpoch) this.#partitions.set(`${topicId}-${partition}`, state);
@@ -166,9 +181,12 @@ function problemOf({ brokers }: MetadataImage, { leader, replicas, isr, elr }: P
   return leader >= 0 && !isr.some((id) => id === leader) ? `is led by node ${leader}, which is not in sync` : null;
 }
 
-/** Returns the reason why a change of leader may lose committed records, or null if it is safe. */
-function problemOfChange(before: PartitionImage, after: PartitionImage): string | null {
-  const removed = before.isr.filter((id) => !after.replicas.includes(id) && !before.adding?.includes(id));
+/**
+ * Returns the reason why a change of leader may lose committed records, or null if it is safe.
+ * @param slow the followers that left the in-sync replicas in the same change because they are slow.
+ */
+function problemOfChange(before: PartitionImage, after: PartitionImage, slow: readonly NodeId[]): string | null {
+  const removed = before.isr.filter((id) => !after.replicas.includes(id) && !before.adding?.includes(id) && !slow.includes(id));
   const kept = after.isr.filter((id) => !before.adding?.includes(id));
   // One entry may end a move in two steps. It may also remove slow followers.
   const isNext = after.partitionEpoch > before.partitionEpoch && after.partitionEpoch <= before.partitionEpoch + 2 &&

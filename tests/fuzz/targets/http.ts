@@ -165,7 +165,7 @@ async function sendRequest({ bytes }: Input): Promise<void> {
   }
   const reply = await node!.http(...request);
   const type = reply.headers.get("content-type") ?? "";
-  const text = await reply.text();
+  const text = type.startsWith("text/event-stream") ? await firstEventOf(reply) : await reply.text();
   must(node!.fatal.length === 0, () => `The node stopped: ${node!.fatal.join("; ")}`);
   must(reply.status < 500, () => `${reply.status}: ${text.slice(0, 500)}`);
   if (reply.status < 400) return;
@@ -176,6 +176,18 @@ async function sendRequest({ bytes }: Input): Promise<void> {
   }
   // Requests for several items return status 207 instead, with a status per item.
   must(stateOf() === before, () => `A rejected request (${reply.status}) changed the state: ${text}`);
+}
+
+/** Reads a stream of server-sent events up to its first event, which is due at once, and closes it. The stream itself never ends. */
+async function firstEventOf({ body }: Response): Promise<string> {
+  let text = "";
+  // The response to HEAD has no body.
+  for await (const chunk of body ?? []) {
+    text += textOf(chunk);
+    if (/^data: .*\n\n/m.test(text)) return text;
+  }
+  must(body === null, () => `An event stream ended without an event: ${text}`);
+  return text;
 }
 
 /** Changes whenever a topic, setting or record changes. */

@@ -33,6 +33,8 @@ export interface ControllerSettings {
   readonly startMs: number;
   /** Time without a response after which a broker is fenced, in addition to the measured round trip. */
   readonly sessionMs: number;
+  /** Returns the time that replaces a shorter `sessionMs` while most nodes have pauses (`Delays.toleratedMs`). */
+  readonly toleratedPauseMs: () => number;
   /** Delay before leadership moves back to a partition's preferred replica, once that replica is in sync again. */
   readonly preferredLeaderDelayMs: number;
 }
@@ -54,6 +56,7 @@ export function loneController(nodeId: NodeId, rules: MetadataRules, clusterId: 
     producerIdBlock: 1_000,
     startMs: 30_000,
     sessionMs: 1_000,
+    toleratedPauseMs: () => 0,
     preferredLeaderDelayMs: 5_000,
   };
 }
@@ -61,8 +64,9 @@ export function loneController(nodeId: NodeId, rules: MetadataRules, clusterId: 
 /**
  * Returns Raft settings that follow the limits of all nodes. A lease is as short as the lowest limit demands, and each wait for the end of
  * another node's lease is as long as the highest limit demands. Nodes with different limits are therefore safe.
+ * Elections begin only after the pause that the cluster tolerates.
  */
-export function raftSettingsFor(roundTrips: RoundTrips): RaftSettings {
+export function raftSettingsFor(roundTrips: RoundTrips, toleratedPauseMs: () => number): RaftSettings {
   // A lease is already one round trip old when it arrives.
   const { leaseMs, voteRefusalMs, electionMinMs } = defaultRaftSettings;
   return {
@@ -74,10 +78,10 @@ export function raftSettingsFor(roundTrips: RoundTrips): RaftSettings {
       return voteRefusalMs + roundTrips.highestLimitMs - BASE_ROUND_TRIP_MAX_MS;
     },
     get electionMinMs() {
-      return Math.max(electionMinMs, this.voteRefusalMs);
+      return Math.max(electionMinMs, this.voteRefusalMs, toleratedPauseMs());
     },
     get electionMaxMs() {
-      return 2 * this.electionMinMs;
+      return this.electionMinMs + Math.max(electionMinMs, this.voteRefusalMs);
     },
   };
 }

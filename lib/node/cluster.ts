@@ -33,10 +33,10 @@ const IN_SYNC_MS = 10_000;
 const log = logOf("controller");
 
 /** Compares each stall of this node's disk with the disks of the other nodes. Storage waits for its disk while they cannot take over. */
-function watchStalls(storage: Storage, raft: RaftPeers, graceMs: number): DiskStalls {
-  const { io } = raft.network.context;
+function watchStalls(storage: Storage, raft: RaftPeers, stallMs: number): DiskStalls {
+  const { io, delays } = raft.network.context;
   const countVoters = () => ({ all: raft.voters.length, others: raft.voters.filter((id) => id !== raft.network.nodeId).length });
-  const stalls = new DiskStalls({ io, countVoters, probeDisks: (done) => raft.probeDisks(done), graceMs });
+  const stalls = new DiskStalls({ io, countVoters, probeDisks: (done) => raft.probeDisks(done), delays, stallMs });
   stalls.follow(() => storage.setPatient(stalls.state === "waiting"));
   storage.onHealth(({ state }) => stalls.setStalled(state === "stalled" || state === "failed"));
   return stalls;

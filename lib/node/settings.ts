@@ -54,7 +54,7 @@ export function controllerSettings(
   id: NodeId,
   config: NodeSettings,
   clusterId: Uuid | null,
-  cluster: Required<Pick<ControllerSettings, "voters" | "mayFound">> & { readonly roundTrips: RoundTrips } | null,
+  cluster: Required<Pick<ControllerSettings, "voters" | "mayFound" | "toleratedPauseMs">> & { readonly roundTrips: RoundTrips } | null,
   tuning: RaftTuning = {},
 ): ControllerSettings {
   const defaults = loneController(id, metadataRules(config), clusterId);
@@ -69,7 +69,7 @@ export function controllerSettings(
   const lone = { ...defaults, quorum, driver: { ...defaults.driver, persistMs, ...tuning } };
   if (cluster === null) return lone;
   // A single node has a time limit for its start. A node of a cluster waits for the other nodes as long as necessary.
-  return { ...lone, ...cluster, startMs: Infinity, raft: raftSettingsFor(cluster.roundTrips) };
+  return { ...lone, ...cluster, startMs: Infinity, raft: raftSettingsFor(cluster.roundTrips, cluster.toleratedPauseMs) };
 }
 
 /** Memory limit for requests that applies if `queued.max.request.bytes` is -1. In Kafka, -1 means unlimited. */

@@ -405,7 +405,13 @@ async function connectToCluster(context: StartContext, storage: NodeStorage, fac
 /** Starts Raft and waits until the metadata is usable. */
 async function startController(context: StartContext, storage: NodeStorage, links: ClusterLinks | null, topicNames: TopicNameLog) {
   const { io, config, nodeId, seat, clusterId, directory, tuning, attempt } = context;
-  const cluster = links && { voters: seat!.founders, roundTrips: links.roundTrips, mayFound: () => links.roster.mayFound };
+  const cluster = links &&
+    {
+      voters: seat!.founders,
+      roundTrips: links.roundTrips,
+      toleratedPauseMs: () => links.network.context.delays.toleratedMs("pauseMs"),
+      mayFound: () => links.roster.mayFound,
+    };
   const settings = controllerSettings(nodeId, config, clusterId, cluster, tuning?.raft);
   const levels = levelSettings(config.values, tuning?.levelMax);
   const controller = await attempt.unlessInterrupted(openController(io, { ...settings, ...levels }, storage.raft, links));

@@ -19,6 +19,7 @@ import {
 } from "../io/mod.ts";
 import { DecodeError, FrameError, FrameSplitter } from "../protocol/mod.ts";
 import { tlsProblem } from "./unreachable.ts";
+import type { Delays } from "./delays.ts";
 
 export interface FrameHandler {
   /**
@@ -120,24 +121,30 @@ export class FramedSocket implements SocketHandler {
 
   /**
    * Starts a liveness check that calls `onTick` every `everyMs` milliseconds. Closes the connection after `missedMax` consecutive intervals
-   * without incoming data.
+   * without incoming data, or later while most nodes have pauses. Reports late ticks to `delays` as pauses of this node.
    *
    * Ticks are aligned across connections, so that an idle node wakes up less often.
    * @param onTick returns whether the other side must send data before the next tick. If not, silence does not count.
    */
-  watch(everyMs: number, missedMax: number, onTick: () => boolean): void {
+  watch(everyMs: number, missedMax: number, delays: Delays, onTick: () => boolean): void {
+    const { clock, timers } = this.#io;
+    let dueAt = 0;
     const wait = (): void => {
-      const delayMs = everyMs - this.#io.clock.mono() % everyMs;
-      this.#timer = this.#io.timers.after(delayMs < everyMs / 2 ? delayMs + everyMs : delayMs, tick);
+      const now = clock.mono();
+      const alignedMs = everyMs - now % everyMs;
+      const delayMs = alignedMs < everyMs / 2 ? alignedMs + everyMs : alignedMs;
+      dueAt = now + delayMs;
+      this.#timer = timers.after(delayMs, tick);
     };
     let seen = this.#received;
     let missed = 0;
     let expectsData = true;
     const tick = (): void => {
+      delays.measured("pauseMs", clock.mono() - dueAt);
       missed = expectsData && this.#received === seen ? missed + 1 : 0;
       seen = this.#received;
-      this.wasSilent = missed >= missedMax;
-      if (missed >= missedMax) return this.close(`no data for ${missed * everyMs} ms`);
+      this.wasSilent = missed >= missedMax && missed * everyMs >= delays.toleratedMs("pauseMs");
+      if (this.wasSilent) return this.close(`no data for ${missed * everyMs} ms`);
       expectsData = onTick();
       if (!this.#isClosed) wait();
     };

@@ -133,7 +133,7 @@ export class IncomingConnection implements FrameHandler {
     this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem: null, reportedSequence }));
     // The other node sends the pings, and closes the connection if this node does not answer them. This check only detects that the other
     // node has disappeared.
-    this.socket.watch(longestPingInterval(settings, peer.purpose) * settings.missedPingsMax, 2, () => true);
+    this.socket.watch(longestPingInterval(settings, peer.purpose) * settings.missedPingsMax, 2, this.#context.delays, () => true);
   }
 
   /**
@@ -163,7 +163,7 @@ export class IncomingConnection implements FrameHandler {
     }
     readClientId(reader, true);
     if (apiKey !== Ping.key) return this.#opened.handler.onRequest(this, request, reader, bufferRef);
-    const respond = (): void => this.respond(Ping, correlationId, {});
+    const respond = (): void => this.respond(Ping, correlationId, this.#context.delays.own);
     if (decode(Ping.request, apiVersion, reader).probesDisk) this.#context.probeDisk(respond);
     else respond();
   }

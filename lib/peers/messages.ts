@@ -182,5 +182,12 @@ export const Ping = api(
       probesDisk: tagged(0, 1, bool, false),
     },
   }),
-  message({ name: "PeerPingResponse", apiKey: PING_KEY, versions, flexible: 0, fields: {} }),
+  message({
+    name: "PeerPingResponse",
+    apiKey: PING_KEY,
+    versions,
+    flexible: 0,
+    /** The `DelayReport` of the responding node. Older versions neither send nor read it. */
+    fields: { syncMs: tagged(0, 1, int32, 0), pauseMs: tagged(1, 1, int32, 0) },
+  }),
 );

@@ -18,6 +18,7 @@ import type { RoundTrips } from "./round_trips.ts";
 import type { ConnectionLog } from "./connection_log.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
 import { commonVersion, type Identity, wrongNode } from "./handshake.ts";
+import type { Delays } from "./delays.ts";
 import { Challenge, Hello, type PeerApi, Ping, Proof } from "./messages.ts";
 import { PingSchedule } from "./pings.ts";
 import { handshakeMs, type PeerSettings } from "./settings.ts";
@@ -35,6 +36,7 @@ export interface PeerContext {
   readonly hosts: () => readonly string[];
   readonly log: ConnectionLog;
   readonly roundTrips: RoundTrips;
+  readonly delays: Delays;
   readonly probeDisk: (done: () => void) => void;
 }
 
@@ -281,7 +283,7 @@ export class OutgoingConnection implements FrameHandler {
     this.#attempts = 0;
     socket.frameBytesMax = messageBytesMax;
     const pings = this.#pings = new PingSchedule(this.#context.settings, this.#purpose);
-    socket.watch(pingMs, missedPingsMax, () => {
+    socket.watch(pingMs, missedPingsMax, this.#context.delays, () => {
       const isDue = pings.tick(this.#pending.size > 0);
       if (!isDue) return false;
       this.#owner.onPing?.();
@@ -292,9 +294,12 @@ export class OutgoingConnection implements FrameHandler {
   }
 
   #ping(): void {
-    const { clock } = this.#context.io;
+    const { io: { clock }, delays } = this.#context;
     const sentAt = clock.mono();
-    this.request(Ping, {}, () => this.#owner.onRoundTrip?.(clock.mono() - sentAt));
+    this.request(Ping, {}, (report) => {
+      delays.reported(this.peerId, report);
+      this.#owner.onRoundTrip?.(clock.mono() - sentAt);
+    });
   }
 
   onFrame(frame: Uint8Array): void {

@@ -9,6 +9,7 @@ import type { NodeId } from "../protocol/mod.ts";
 import { NO_SECURITY } from "./authentication.ts";
 import { RoundTrips } from "./round_trips.ts";
 import { ConnectionLog } from "./connection_log.ts";
+import { Delays } from "./delays.ts";
 import { Identity, type LocalNode } from "./handshake.ts";
 import type { PurposeHandler } from "./incoming.ts";
 import { PeerListener } from "./listener.ts";
@@ -49,6 +50,7 @@ export class PeerNetwork {
       hostOf: (node) => this.#addresses.get(node as NodeId)?.host,
       hosts: () => [...this.#addresses.values(), this.context.identity.introduce()].map(({ host }) => host),
       roundTrips,
+      delays: new Delays(io.clock, () => this.#addresses.size + 1),
       probeDisk: local.probeDisk ?? ((done) => done()),
       log: new ConnectionLog(io.clock),
     };

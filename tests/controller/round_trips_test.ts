@@ -11,18 +11,18 @@ const LIMITS = [100, 500, 2_000];
 test("raftSettingsFor() gives nodes with different limits leases that end before the other node stops waiting", () => {
   for (const [own, other] of LIMITS.flatMap((own) => LIMITS.map((other) => [own, other] as const))) {
     const roundTrips = new RoundTrips(own);
-    const settings = raftSettingsFor(roundTrips);
+    const settings = raftSettingsFor(roundTrips, () => 0);
     roundTrips.announced(TWO, other);
     checkRaftSettings(settings);
     // The other node need not know this node's limit: it may have an older version.
-    const others = raftSettingsFor(new RoundTrips(other));
+    const others = raftSettingsFor(new RoundTrips(other), () => 0);
     expect(settings.leaseMs).toBeLessThan(others.voteRefusalMs);
     expect(settings.voteRefusalMs).toBeGreaterThan(others.leaseMs);
   }
 });
 
 test("raftSettingsFor() returns the settings of older versions for the limit that they imply", () => {
-  expect({ ...raftSettingsFor(new RoundTrips()) }).toEqual(defaultRaftSettings);
+  expect({ ...raftSettingsFor(new RoundTrips(), () => 0) }).toEqual(defaultRaftSettings);
 });
 
 test("RoundTrips ignores single late responses, and reports a round trip above the limit", () => {

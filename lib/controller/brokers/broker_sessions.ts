@@ -26,7 +26,7 @@ export interface BrokerSessionsOptions {
    * delayed, and meanwhile the broker could renew its read lease (its permission to serve consumers).
    */
   readonly isStepping: () => boolean;
-  readonly settings: Pick<ControllerSettings, "sessionMs" | "raft" | "roundTrips">;
+  readonly settings: Pick<ControllerSettings, "sessionMs" | "toleratedPauseMs" | "raft" | "roundTrips">;
 }
 
 /** Delay before the sessions are checked again, after a fencing attempt or when this node is unsure that it is still the Raft leader. */
@@ -58,7 +58,7 @@ export class BrokerSessions {
   check(): void {
     const { io, raft, image, settings } = this.#options;
     const roundTripMs = settings.roundTrips.longestMs;
-    const sessionMs = settings.sessionMs + roundTripMs;
+    const sessionMs = Math.max(settings.sessionMs, settings.toleratedPauseMs()) + roundTripMs;
     // This long after a broker's last response, its read lease (its permission to serve consumers) has certainly expired.
     const leaseMs = settings.raft.voteRefusalMs;
     const now = io.clock.mono();

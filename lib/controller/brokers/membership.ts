@@ -3,16 +3,21 @@
  * - Registers the broker with the controller.
  * - Requests fencing when the broker cannot serve clients.
  * - Hands over partitions while its disk is full.
- * - Requests unfencing when the broker is healthy but fenced, for example after missed heartbeats.
+ * - Requests unfencing when the broker is healthy but fenced, for example after missed heartbeats. A broker that is fenced again and again
+ *   returns less and less often, unless a partition needs it.
  */
 import type { Deadline, Io, Timer } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import { hasPartitionsToHandOver, type MetadataRules } from "../../state/mod.ts";
+import { hasPartitionsToHandOver, isNeeded, type MetadataRules } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import type { BrokerRegistration, Controller } from "../types.ts";
 
 /** Delay before a fenced broker asks to be unfenced. Keeps partition leadership from flapping when the connection is unstable. */
 const RETURN_AFTER_MS = 200;
+/** Upper limit of the backoff: the minimum time between two returns, which doubles with each return. */
+const BACKOFF_MS_MAX = 30_000;
+/** Time between two returns after which the backoff starts again. */
+const BACKOFF_RESET_MS = 2 * BACKOFF_MS_MAX;
 const COMMAND_MS = 10_000;
 /** Longest wait for followers in one attempt to hand over. Meanwhile, the broker cannot react to a stall of its disk. */
 const DRAIN_MS = 1_000;
@@ -74,6 +79,10 @@ export class Membership {
   #handedOverAt = -1;
   #isChanging = false;
   #timer: Timer | null = null;
+  #returnedAt = -Infinity;
+  #backoffMs = 0;
+  /** Runs for `#backoffMs` after each return. */
+  #backoff: Timer | null = null;
   #isClosed = false;
 
   constructor({ io, controller, id, rules, departure, onReplaced }: MembershipOptions) {
@@ -113,6 +122,7 @@ export class Membership {
     this.#isClosed = true;
     this.#watching.cancel();
     this.#timer?.cancel();
+    this.#backoff?.cancel();
   }
 
   /** Returns the change that this broker must request, or null. Always null once a newer process has registered with the same id. */
@@ -123,7 +133,7 @@ export class Membership {
     // While the disk hangs, this node applies no metadata. The controller may have registered or unfenced this broker meanwhile.
     if (this.#disk === "stalled") return own === undefined || own.brokerEpoch <= this.#brokerEpoch ? "fence" : null;
     if (own?.brokerEpoch !== this.#brokerEpoch) return null;
-    if (own.fenced) return "unfence";
+    if (own.fenced) return this.#backoff === null || isNeeded(image, this.#id, this.#rules) ? "unfence" : null;
     if (this.#disk === "ok" && this.#endDeparture !== null) return "stay";
     const isDue = this.#disk === "full" && image.index > this.#handedOverAt;
     return isDue && hasPartitionsToHandOver(image, this.#id, this.#rules) ? "handOver" : null;
@@ -160,6 +170,18 @@ export class Membership {
     if (!this.#isClosed) this.#checkLater();
   }
 
+  #startBackoff(): void {
+    if (this.#isClosed) return;
+    const now = this.#io.clock.mono();
+    this.#backoffMs = Math.min(BACKOFF_MS_MAX, 2 * (now - this.#returnedAt < BACKOFF_RESET_MS ? this.#backoffMs : RETURN_AFTER_MS));
+    this.#returnedAt = now;
+    this.#backoff?.cancel();
+    this.#backoff = this.#io.timers.after(this.#backoffMs, () => {
+      this.#backoff = null;
+      this.#check();
+    });
+  }
+
   /** Waits until the next leaders have the records that this broker has acknowledged with `acks=1`. */
   async #drain(): Promise<void> {
     if (this.#departure === null) return;
@@ -177,7 +199,8 @@ export class Membership {
     const { index } = this.#controller.image;
     switch (change) {
       case "unfence":
-        return await this.#controller.unfenceBroker(broker, deadline);
+        await this.#controller.unfenceBroker(broker, deadline);
+        return this.#startBackoff();
       case "handOver":
         await this.#controller.handOverPartitions(broker, deadline);
         this.#handedOverAt = index;

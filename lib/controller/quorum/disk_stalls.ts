@@ -1,8 +1,10 @@
 /**
  * Decides whether a node with a stalled disk gives up its work. That only helps if a majority of the nodes can still write. If the disks
- * stall together, for example because they are volumes of one storage system, the nodes keep their roles and wait.
+ * stall together, for example because they are volumes of one storage system, the nodes keep their roles and wait. The same applies
+ * if most disks have slow syncs from time to time.
  */
 import type { Io, Timer } from "../../io/mod.ts";
+import type { Delays } from "../../peers/mod.ts";
 
 /** `waiting`: the disk is stalled, and the other nodes may be unable to take over. `yielding`: it is stalled, and they should take over. */
 export type StallState = "none" | "waiting" | "yielding";
@@ -16,8 +18,9 @@ export interface DiskStallsOptions {
    * a stalled controller must not block the others just because it cannot reach one of them.
    */
   readonly probeDisks: (done: () => void) => void;
-  /** Longest time for which this node's disk may return later than the others without a failover. */
-  readonly graceMs: number;
+  readonly delays: Pick<Delays, "measured" | "toleratedMs">;
+  /** Duration after which a sync counts as a stall. This node's disk may also return this much later than the others without a failover. */
+  readonly stallMs: number;
 }
 
 export class DiskStalls {
@@ -26,6 +29,8 @@ export class DiskStalls {
   #state: StallState = "none";
   /** Number of the current stall. Responses to the probes of earlier stalls are ignored. */
   #stall = 0;
+  /** Time at which the sync of the current stall began. */
+  #syncStartedAt = 0;
   #timer: Timer | null = null;
   #isClosed = false;
 
@@ -47,7 +52,12 @@ export class DiskStalls {
     if (isStalled === (this.#state !== "none")) return;
     this.#stall++;
     this.#timer?.cancel();
-    if (!isStalled) return this.#set("none");
+    const { io: { clock }, delays, stallMs } = this.#options;
+    if (!isStalled) {
+      delays.measured("syncMs", clock.mono() - this.#syncStartedAt);
+      return this.#set("none");
+    }
+    this.#syncStartedAt = clock.mono() - stallMs;
     if (this.#isClosed) return this.#set("yielding");
     this.#set("waiting");
     this.#probe(this.#stall);
@@ -62,14 +72,16 @@ export class DiskStalls {
   }
 
   #probe(stall: number): void {
-    const { io: { clock, timers }, countVoters, probeDisks, graceMs } = this.#options;
+    const { io: { clock, timers }, countVoters, probeDisks, delays, stallMs } = this.#options;
     const startedAt = clock.mono();
     const voters = countVoters();
     let missing = Math.min(voters.others, Math.floor(voters.all / 2) + 1);
     probeDisks(() => {
       if (stall !== this.#stall || --missing !== 0) return;
       // Late responses show that the other disks were stalled as well. This node's disk is then likely to return in a moment.
-      this.#timer = timers.after(Math.min(graceMs, clock.mono() - startedAt), () => this.#set("yielding"));
+      const graceMs = Math.min(stallMs, clock.mono() - startedAt);
+      const toleratedMs = this.#syncStartedAt + delays.toleratedMs("syncMs") - clock.mono();
+      this.#timer = timers.after(Math.max(graceMs, toleratedMs), () => this.#set("yielding"));
     });
   }
 

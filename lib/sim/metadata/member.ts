@@ -134,6 +134,7 @@ class MetadataMember implements Member {
       producerIdBlock: 10,
       startMs: START_MS,
       roundTrips: new RoundTrips(),
+      toleratedPauseMs: () => 0,
       sessionMs: 1_000,
       preferredLeaderDelayMs: 1_000,
     };

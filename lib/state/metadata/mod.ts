@@ -6,7 +6,7 @@ export { deltaBetween } from "./delta.ts";
 export { refusalOfRemoval } from "./nodes/decide_leaving.ts";
 export { preferredElectionResult } from "./partitions/decide_leaders.ts";
 export { mayElectPreferred } from "./partitions/leadership.ts";
-export { hasPartitionsToHandOver, worksWithout } from "./partitions/full_disk.ts";
+export { hasPartitionsToHandOver, isNeeded, worksWithout } from "./partitions/full_disk.ts";
 export { FEATURE_LEVELS, featureLevel, featureLevels } from "./features.ts";
 export type * from "./image.ts";
 export { MetadataMachine } from "./machine.ts";

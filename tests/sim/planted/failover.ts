@@ -24,8 +24,10 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a broker with a full disk keeps all partitions if one of them needs it",
     tier,
     file: "lib/state/metadata/partitions/full_disk.ts",
-    line: "image.topics.values().some(",
-    wrong: "image.topics.values().every(",
+    line:
+      "hasPartitionsToHandOver(image: MetadataImage, id: NodeId, rules: MetadataRules): boolean {\n  return image.topics.values().some(",
+    wrong:
+      "hasPartitionsToHandOver(image: MetadataImage, id: NodeId, rules: MetadataRules): boolean {\n  return image.topics.values().every(",
     seedsMax: 100,
   },
   {

@@ -26,8 +26,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a connection without any data is never closed",
     tier,
     file: SOCKET,
-    line: "      if (missed >= missedMax) return this.close(`no data for ${missed * everyMs} ms`);\n",
-    wrong: "      void missedMax;\n",
+    line: "      if (this.wasSilent) return this.close(`no data for ${missed * everyMs} ms`);\n",
+    wrong: "",
   },
   {
     name: "an old connection stays open beside its replacement",

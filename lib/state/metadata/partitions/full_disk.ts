@@ -28,6 +28,14 @@ export function hasPartitionsToHandOver(image: MetadataImage, id: NodeId, rules:
   });
 }
 
+/** Returns whether a partition with a replica on broker `id` cannot be written without this broker. */
+export function isNeeded(image: MetadataImage, id: NodeId, rules: MetadataRules): boolean {
+  return image.topics.values().some(({ configs, partitions }) => {
+    const minInSync = minInSyncOf(image, configs, rules);
+    return partitions.some((partition) => partition.replicas.includes(id) && !worksWithout(partition, id, minInSync));
+  });
+}
+
 /** Removes a broker from the ISR of each partition that works without it, and elects other leaders where necessary. */
 export function handOverPartitions(state: MetadataState, broker: BrokerInstance, rules: MetadataRules): Decision<MetadataRecord, null> {
   if (!isCurrent(state, broker)) return { records: [], reply: null };

@@ -108,8 +108,6 @@ import {
 } from "../storage/mod.ts";
 import { logOf, type LogRing } from "../telemetry/mod.ts";
 
-const log = logOf("node");
-
 export interface NodeOptions {
   readonly io: Io;
   readonly config: NodeSettings;
@@ -356,9 +354,9 @@ async function openDataDirectory(context: StartContext, repair: DirectoryRepair 
   const topicNames = new TopicNameLog(options.log);
   attempt.onFailure(() => topicNames.release());
   const open = (repair: DirectoryRepair | null) => openStorage(io, { ...options, log: topicNames.log, repair }, directory, false);
-  const network = async () => {
+  const network = async (removed: () => void) => {
     const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
-    const cluster = { nodes: nodeListOf(seat!), removed: () => log("warn", "This node was removed from the cluster") };
+    const cluster = { nodes: nodeListOf(seat!), removed };
     return peerNetwork(io, { security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null, cluster }, seat!, settings);
   };
   const hasOthers = seat !== null && nodeListOf(seat).nodes.some(({ id }) => id !== nodeId);
@@ -406,7 +404,13 @@ async function connectToCluster(context: StartContext, storage: NodeStorage, fac
 /** Starts Raft and waits until the metadata is usable. */
 async function startController(context: StartContext, storage: NodeStorage, links: ClusterLinks | null, topicNames: TopicNameLog) {
   const { io, config, nodeId, seat, clusterId, directory, tuning, attempt } = context;
-  const cluster = links && { voters: seat!.founders, roundTrips: links.roundTrips, mayFound: () => links.roster.mayFound };
+  const cluster = links &&
+    {
+      voters: seat!.founders,
+      roundTrips: links.roundTrips,
+      toleratedPauseMs: () => links.network.context.delays.toleratedMs("pauseMs"),
+      mayFound: () => links.roster.mayFound,
+    };
   const settings = controllerSettings(nodeId, config, clusterId, cluster, tuning?.raft);
   const levels = levelSettings(config.values, tuning?.levelMax);
   const controller = await attempt.unlessInterrupted(openController(io, { ...settings, ...levels }, storage.raft, links));

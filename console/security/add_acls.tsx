@@ -47,7 +47,7 @@ export function AddAcls({ onClose }: { readonly onClose: () => void }) {
       <Select label="Role" options={[["producer", "Producer"], ["consumer", "Consumer"], ["custom", "Custom"]]} {...bind("role")} />
       <div class="fields">
         <TextField label="User" required hint="* means all users" suggestions={users.map(({ name }) => name)} {...bind("user")} />
-        <TextField label="Host" required hint="An IP address, or * for any" {...bind("host")} />
+        <TextField label="Host" required hint="An IP address, a subnet such as 10.0.0.0/8, or * for any" {...bind("host")} />
       </div>
       {isCustom && (
         <div class="fields">

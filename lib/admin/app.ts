@@ -22,9 +22,6 @@ const DOCS = "/v1/docs";
 export function adminApp(needs: AdminContext): Hono {
   const { authorizer, controller, io } = needs.services;
   const app = new Hono();
-  app.use(browserGuard(needs.site, function* () {
-    for (const { endpoints } of controller.image.brokers.values()) for (const { host } of endpoints) yield host;
-  }));
   app.get("/livez", (context) => context.json({ status: "ok" }));
   app.get("/readyz", (context) => {
     const reasons = needs.readiness.reasons().map(({ message }) => message);
@@ -32,6 +29,8 @@ export function adminApp(needs: AdminContext): Hono {
     if (behind > 0) reasons.push(`The node has not caught up: ${behind} of its replicas are not in sync`);
     return reasons.length === 0 ? context.json({ status: "ok" }) : context.json({ status: "unavailable", reasons }, 503);
   });
+  // Load balancers send any `Host` with the probes above.
+  app.use(browserGuard(needs.site, controller));
   const serveConsole = consoleHandler();
   app.get("/", ({ req }) => serveConsole(req.raw));
   // The routes above need no credentials: probes have none, and the console has its own login form.
@@ -76,7 +75,7 @@ export async function startApp(facts: FactCollector, site: Site, isRestricted: b
   const diagnoseAll = diagnoser(facts);
   const diagnose = isRestricted ? async () => publicPart(await diagnoseAll()) : diagnoseAll;
   const serveConsole = consoleHandler();
-  return new Hono().use(browserGuard(site, () => []))
+  return new Hono().use(browserGuard(site, null))
     .get("/", ({ req }) => serveConsole(req.raw))
     .get("/v1/diagnosis", async ({ json }) => json(await diagnose(), 200, { "cache-control": "no-store" }));
 }

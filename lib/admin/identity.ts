@@ -1,7 +1,7 @@
 /** Finds out who sends an HTTP request. Every kind of credentials belongs in `proofOf`. The access rules are in `v1/access.ts`. */
 import type { MiddlewareHandler } from "hono";
 import { ANONYMOUS, type LoginFailure, type LoginResult, type Services } from "../broker/mod.ts";
-import { ADMIN_LISTENER, httpNeedsLogin, isHttpRestricted } from "../config/mod.ts";
+import { ADMIN_LISTENER, adminProtocolOf, httpNeedsLogin, isHttpRestricted, usesSasl } from "../config/mod.ts";
 import { type Address, DeadlineExceeded, IoFailed, Overloaded } from "../io/mod.ts";
 import { HOW_TO_LOG_IN, loginRequired } from "./denial.ts";
 import { problem } from "./problem.ts";
@@ -14,7 +14,9 @@ const LOGIN_MS = 10_000;
 export function identify(services: Services): MiddlewareHandler {
   // An open node ignores credentials, because they may be meant for a proxy in front of it.
   if (!isHttpRestricted(services.nodeSettings)) return (_context, next) => next();
-  const needsLogin = httpNeedsLogin(services.nodeSettings);
+  const needsLoginOverHttp = httpNeedsLogin(services.nodeSettings);
+  // The Kafka listener has admitted such a caller already.
+  const needsLoginOverKafka = usesSasl(adminProtocolOf(services.settings));
   return async (context, next) => {
     const env = context.env as RequestEnv;
     const check = () => proofOf(services, context.req.raw.headers, env.caller.remote);
@@ -26,8 +28,10 @@ export function identify(services: Services): MiddlewareHandler {
       return problem("login-unavailable", "Cannot check the credentials now: retry in a moment", { headers: { "retry-after": "1" } });
     }
     if (proof?.ok === false) return loginRequired(proof.message);
+    const needsLogin = env.isOverKafka ? needsLoginOverKafka : needsLoginOverHttp;
     if (proof === null && needsLogin && env.caller.principal === ANONYMOUS) {
-      return loginRequired(`This node needs a login: ${HOW_TO_LOG_IN}`);
+      const why = needsLoginOverKafka ? "" : ", because no Kafka listener serves this network without one";
+      return loginRequired(`This node needs a login${why}: ${HOW_TO_LOG_IN}`);
     }
     if (proof !== null) {
       const isStillLoggedIn = async () => (await check())?.ok === true;

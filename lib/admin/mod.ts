@@ -9,6 +9,7 @@ import { registryErrorResponse, type RegistryServices } from "../registry/mod.ts
 import type { AdminDependencies } from "./context.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import { type App, forwardedHttp } from "./forwarding.ts";
+import type { Site } from "./guard.ts";
 import { History } from "./history/history.ts";
 import { DiskSpace } from "./metrics/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
@@ -51,9 +52,16 @@ export interface AdminSecurity {
   readonly tls?: ListenerTls | undefined;
   /** Whether callers need a login or ACLs. */
   readonly isRestricted: boolean;
+  readonly needsLogin?: boolean;
   /** The setting `admin.origins`. */
   readonly origins?: readonly string[];
+  /** Host names in the settings of this node's listeners. */
+  readonly hosts?: readonly string[];
 }
+
+const siteOf = ({ host }: Address, { tls, needsLogin, origins = [], hosts = [] }: AdminSecurity): Site => (
+  { boundTo: host, origins, hosts, isOpen: tls === undefined && !needsLogin }
+);
 
 /**
  * Starts the HTTP server.
@@ -68,8 +76,7 @@ export async function openAdmin(
   security: AdminSecurity,
   meter: ProcessMeter = processMeter(),
 ): Promise<AdminNode> {
-  const { isRestricted, origins = [] } = security;
-  const site = { boundTo: address.host, origins };
+  const site = siteOf(address, security);
   let app: Promise<App> | null = null;
   let startApp: Promise<App> | null = null;
   const answer = async (request: Request, env: RequestEnv): Promise<Response> => {
@@ -77,7 +84,7 @@ export async function openAdmin(
     if (request.method !== "GET" || !["/", "/v1/diagnosis"].includes(new URL(request.url).pathname)) {
       return starting(request, facts.waitsFor());
     }
-    startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, site, isRestricted));
+    startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, site, security.isRestricted));
     return await (await startApp).fetch(request, env);
   };
   try {
@@ -104,7 +111,7 @@ export async function openAdmin(
 
 /** Starts the HTTP server of the schema registry. @throws {IoFailed} if the address cannot be used. */
 export async function openRegistry(io: Io, address: Address, deadline: Deadline, security: AdminSecurity): Promise<AdminNode> {
-  const site = { boundTo: address.host, origins: security.origins ?? [] };
+  const site = siteOf(address, security);
   let services: RegistryServices | null = null;
   let app: Promise<App> | null = null;
   const listener = await listen(io, address, deadline, security, async (request, env) => {
@@ -126,6 +133,9 @@ async function listen(
   const listener = await io.net.listenHttp(
     address,
     (request, remote, session) => {
+      if (!URL.canParse(request.url)) {
+        return new Response("The Host header is invalid: send a host name or an IP address\n", { status: 400 });
+      }
       const principal = tls === undefined ? ANONYMOUS : tls.principalOf(session!);
       if (principal === null) return new Response(`Cannot identify the client: ${unmappedSubject(session!)}\n`, { status: 403 });
       return requests.run((isLate) =>

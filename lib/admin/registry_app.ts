@@ -21,7 +21,7 @@ const REQUEST_MS = 10_000;
 const RETRY_BACKOFF_MS = 50;
 
 export function registryApp(services: RegistryServices, site: Site): App {
-  const app = new Hono({ strict: false }).use(browserGuard(site, () => []), identify(services));
+  const app = new Hono({ strict: false }).use(browserGuard(site, services.controller), identify(services));
   addRoutes(app, services);
   return { fetch: async (request, env) => await inConfluentForm(await app.fetch(request, env)) };
 }

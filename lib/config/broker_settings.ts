@@ -180,7 +180,7 @@ const identity = [
   list(
     "admin.origins",
     [],
-    "Origins at which browsers reach the console through a reverse proxy, for example https://kafka.example.com",
+    "Further names under which clients reach the HTTP API and the schema registry, for example https://kafka.example.com of a reverse proxy",
     own,
   ),
   text("backup.dir", "", "Directory for the backups that the HTTP API and the console create and restore. Empty turns this off", own),

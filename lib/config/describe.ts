@@ -3,7 +3,7 @@ import { defaultMinInSync, effectiveMinInSync, MIN_IN_SYNC_CONFIG } from "../pro
 import type { ConfigResourceType, TopicImage } from "../state/metadata/image.ts";
 import { SETTINGS_OF } from "./names.ts";
 import type { ConfigSource, NodeSettings, SourcedValue } from "./node_settings.ts";
-import { acceptedForm, type ConfigType, formatValue, normalizeValue, type Setting } from "./setting.ts";
+import { acceptedForm, type ConfigType, formatValue, normalizeValue, type Setting, withoutUrlSecrets } from "./setting.ts";
 
 export interface ConfigRow {
   readonly name: string;
@@ -46,7 +46,9 @@ export function describeTopicConfigs({ configs, partitions }: TopicImage, settin
 }
 
 function row(setting: Setting, readOnly: boolean, sources: readonly SourcedValue[]): ConfigRow {
-  const synonyms = sources.map((one) => ({ ...one, value: setting.sensitive ? "" : normalizeValue(setting, one.value) }));
+  // Backups copy the values that were set through an API, so these must stay complete.
+  const shown = ({ value, source }: SourcedValue) => source === "static-broker" ? withoutUrlSecrets(value) : value;
+  const synonyms = sources.map((one) => ({ ...one, value: setting.sensitive ? "" : normalizeValue(setting, shown(one)) }));
   const [effective] = synonyms;
   const { name, type, doc, sensitive = false, noEffect = null } = setting;
   return {

@@ -11,7 +11,7 @@ import type { LoadedSettings } from "./load.ts";
 import { brokerSettingByName, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { keyOf } from "./declare.ts";
-import { acceptedForm, type ConfigType, formatValue, type Setting, type SettingValue, unitOf } from "./setting.ts";
+import { acceptedForm, type ConfigType, formatValue, type Setting, type SettingValue, unitOf, withoutUrlSecrets } from "./setting.ts";
 import { type ConfiguredValue, SOURCES, variableOf } from "./sources.ts";
 import { topicSettings } from "./topic_settings.ts";
 
@@ -98,9 +98,9 @@ function explainBroker(setting: Setting, config: NodeSettings, configured: Reado
       `${name} in the properties file`,
     ],
     live,
-    value: setting.sensitive ? "(hidden)" : value,
+    value: setting.sensitive ? "(hidden)" : withoutUrlSecrets(value),
     from: counts?.where ?? (value === formatValue(setting.default) ? "the default" : "a related setting"),
-    overruled: others.map(({ value, where }) => ({ value: setting.sensitive ? "(hidden)" : value.trim(), where })),
+    overruled: others.map(({ value, where }) => ({ value: setting.sensitive ? "(hidden)" : withoutUrlSecrets(value.trim()), where })),
     related: [
       ...aliases.map((alias) => `"${alias}" is another name of this setting`),
       ...topics.map((topic) => `default of the topic setting "${topic.name}": ${topic.doc}`),

@@ -2,7 +2,7 @@
  * Parses listener addresses: `NAME://host:port` as in Kafka, or `host:port`. Also reports advertised addresses that clients cannot reach.
  * Does no I/O.
  */
-import type { Parsed } from "./setting.ts";
+import { type Parsed, withoutUrlSecrets } from "./setting.ts";
 
 export interface ListenerAddress {
   readonly name: string;
@@ -50,7 +50,10 @@ export function parseAddress(text: string, name = "PLAINTEXT"): Parsed<ListenerA
   const match = SHAPE.exec(text.trim());
   const port = Number(match?.[4]);
   if (!match || port > 65_535) {
-    return { ok: false, message: `Invalid address "${text}": write host:port or NAME://host:port, with IPv6 in brackets` };
+    return {
+      ok: false,
+      message: `Invalid address "${withoutUrlSecrets(text)}": write host:port or NAME://host:port, with IPv6 in brackets`,
+    };
   }
   return { ok: true, value: { name: (match[1] ?? name).toUpperCase(), host: match[2] ?? match[3] ?? "", port } };
 }

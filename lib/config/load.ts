@@ -11,7 +11,7 @@ import { isSecret } from "./security/secrets.ts";
 import { peerSecurityProblems, peerSecurityWarnings } from "./security/peers.ts";
 import { loginProblems } from "./security/logins.ts";
 import { secureSettings } from "./security/secure.ts";
-import { parseValue } from "./setting.ts";
+import { parseValue, withoutUrlSecrets } from "./setting.ts";
 import { isLoopback, isWildcard, parseAddress } from "./listeners.ts";
 import { parseCluster } from "./voters.ts";
 import { type ConfiguredValue, readSources, type SettingTexts } from "./sources.ts";
@@ -88,7 +88,7 @@ export function loadSettings(texts: SettingTexts): LoadedSettings {
   for (const [name, all] of configured) {
     const [counts] = all;
     const { value, where } = counts!;
-    const shown = isSecret(name) ? "…" : value.trim();
+    const shown = isSecret(name) ? "…" : withoutUrlSecrets(value.trim());
     const setting = brokerSettingOf(name);
     const rule = setting ? null : unsupportedRule(name);
     if (setting) {

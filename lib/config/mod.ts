@@ -52,5 +52,5 @@ export { resolveTopicConfig, type TopicConfig } from "./topic_config.ts";
 export { topicSettings } from "./topic_settings.ts";
 export { clusterDefaults } from "./node_settings.ts";
 export { type ClusterAddresses, parseCluster } from "./voters.ts";
-export { httpNeedsLogin, isHttpRestricted } from "./security/http.ts";
+export { hostNamesOf, httpNeedsLogin, isHttpRestricted } from "./security/http.ts";
 export { faultsRefusal } from "./relations.ts";

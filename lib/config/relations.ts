@@ -2,6 +2,7 @@
 import type { Int64 } from "../protocol/mod.ts";
 import { groupDefaultProblems } from "./group_limits.ts";
 import { adminProtocolOf, formatAddress, httpListenersOf, isWildcard, parseAddress, parseListeners } from "./listeners.ts";
+import { withoutUrlSecrets } from "./setting.ts";
 import { type ClusterAddresses, parseCluster } from "./voters.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 
@@ -76,7 +77,9 @@ export const faultsRefusal = (conflict: string): string =>
 function originProblems({ adminOrigins }: BrokerSettings): readonly string[] {
   return adminOrigins.filter((origin) => !/^https?:\/\/[^/?#@*]+\/?$/.test(origin) || !URL.canParse(origin))
     .map((origin) =>
-      `Invalid value "${origin}" for "admin.origins": accepted is http://HOST or https://HOST, with an optional port and no path`
+      `Invalid value "${
+        withoutUrlSecrets(origin)
+      }" for "admin.origins": accepted is http://HOST or https://HOST, with an optional port and no path`
     );
 }
 

@@ -91,6 +91,9 @@ export function acceptedForm(setting: Setting): string {
   }
 }
 
+/** Hides the user, the password and the query of each URL in a text. A password may contain any character, so the last `@` ends it. */
+export const withoutUrlSecrets = (text: string): string => text.replace(/:\/\/.*@/s, "://…@").replace(/(:\/\/[^?]*\?).+/s, "$1…");
+
 /** Parses a value and checks it against the type, bounds and accepted values of the setting. */
 export function parseValue(setting: Setting, text: string): Parsed<SettingValue> {
   const trimmed = text.trim();
@@ -98,7 +101,9 @@ export function parseValue(setting: Setting, text: string): Parsed<SettingValue>
   if (value !== null && (setting.form?.matches?.test(formatValue(value)) ?? true)) return { ok: true, value };
   return {
     ok: false,
-    message: `Invalid value "${setting.sensitive ? "…" : trimmed}" for "${setting.name}": accepted is ${acceptedForm(setting)}`,
+    message: `Invalid value "${setting.sensitive ? "…" : withoutUrlSecrets(trimmed)}" for "${setting.name}": accepted is ${
+      acceptedForm(setting)
+    }`,
   };
 }
 

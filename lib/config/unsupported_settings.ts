@@ -4,6 +4,7 @@
  */
 import { isMisspelled } from "./names.ts";
 import { isSecret } from "./security/secrets.ts";
+import { withoutUrlSecrets } from "./setting.ts";
 
 /** Function that returns the configured value of another setting. */
 export type Given = (name: string) => string | undefined;
@@ -29,7 +30,7 @@ const met: SettingSupport = { kind: "met" };
 const ignored: SettingSupport = { kind: "ignored" };
 const refused = (name: string, value: string, why: string): SettingSupport => ({
   kind: "refused",
-  message: `Cannot start with "${name}=${isSecret(name) ? "…" : value}": ${why}`,
+  message: `Cannot start with "${name}=${isSecret(name) ? "…" : withoutUrlSecrets(value)}": ${why}`,
 });
 const always = (): SettingSupport => met;
 const off = (value: string): boolean => /^\s*(?:false)?\s*$/i.test(value);

@@ -284,7 +284,10 @@ export class NodeController implements Controller, RaftHost {
     return await this.#commands.run({ kind: "changeConfigs", changes }, deadline, validateOnly);
   }
   async changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>> {
-    return (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
+    // A node of an older version would store a subnet, and never apply it.
+    const addsSubnet = changes.some((change) => change.type === "aclChanged" && change.isPresent && change.acl.host.includes("/"));
+    const refusal = addsSubnet ? refusalBelowLevel(this.image, VERSION_LEVELS.elastic, "create an ACL for a subnet") : null;
+    return refusal ?? (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
   }
   async createNodeList(list: NodeListToCreate, deadline: Deadline): Promise<Row<null>> {
     return (await this.#commands.run({ kind: "createNodeList", list }, deadline))[0];

@@ -1,5 +1,5 @@
 /**
- * Reads the log of a coordinator's partition. Loading fails if any record is unreadable, because skipping the record could make the
+ * Reads the log of a coordinator's partition. Loading fails if any batch is damaged, because skipping the batch could make the
  * coordinator return outdated offsets.
  */
 import type { Io } from "../io/mod.ts";

@@ -2,10 +2,12 @@
  * Encodes coordinator records as record batches, and decodes the batches of `__consumer_offsets`. Batches are written uncompressed, which
  * is Kafka's default (`offsets.topic.compression.codec`). Compressed batches can still be read.
  */
+import { DecodeError } from "../protocol/mod.ts";
 import {
   decodeBatch,
   encodeBatch,
   forEachBatch,
+  hasValidCrc,
   isControl,
   isTransactional,
   lastOffsetOf,
@@ -13,11 +15,12 @@ import {
   readEndTransactionMarker,
 } from "../protocol/records/mod.ts";
 import { decodeGroupRecord, type GroupsMachine, type ProducerIdentity, type RecordBytes } from "../state/groups/mod.ts";
+import { logOf } from "../telemetry/mod.ts";
 
 /** Target size of a batch. A single record may be larger. */
 const BATCH_BYTES_TARGET = 512 * 1024;
 /** Limit for decompressed batches, far above anything that a coordinator writes. */
-export const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
+const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * Encodes records as one batch, or as several if they are large. Returns no batch if there are no records.
@@ -58,10 +61,32 @@ export function replayBatches(bytes: Uint8Array, groups: Pick<GroupsMachine, "re
       if (marker !== null) groups.replayMarker(header.producerId, marker.type === "commit");
       return;
     }
-    for (const { key, value } of decodeBatch(bytes, at, DECOMPRESSED_BYTES_MAX)) {
-      const record = key === null ? null : decodeGroupRecord(key, value);
-      if (record !== null) groups.replay(record, isTransactional(header) ? header.producerId : null);
-    }
+    for (const record of recordsIn(bytes, at, decodeGroupRecord)) groups.replay(record, isTransactional(header) ? header.producerId : null);
   });
   return next;
+}
+
+/**
+ * Decodes the records of one batch. Skips malformed records if the checksum shows that they were written so: no coordinator has written
+ * them, so no state is lost. Older versions accepted such records from clients.
+ * @param decode returns null for an unknown kind of record.
+ * @throws {CorruptRecords}
+ * @throws {DecodeError} if the batch is damaged.
+ */
+export function recordsIn<T>(bytes: Uint8Array, at: number, decode: (key: Uint8Array, value: Uint8Array | null) => T | null): readonly T[] {
+  const records: T[] = [];
+  let skipped = 0;
+  for (const { key, value } of decodeBatch(bytes, at, DECOMPRESSED_BYTES_MAX)) {
+    try {
+      const record = key === null ? null : decode(key, value);
+      if (record !== null) records.push(record);
+    } catch (error) {
+      if (!(error instanceof DecodeError) || (skipped === 0 && !hasValidCrc(bytes, at))) throw error;
+      skipped++;
+    }
+  }
+  if (skipped === 0) return records;
+  const properties = { count: skipped, offset: readBatchHeader(bytes, at).baseOffset };
+  logOf("coordinator")("warn", "Skipped invalid records that a client has written to an internal topic", properties);
+  return records;
 }

@@ -48,7 +48,9 @@ import {
   checkConfigs,
   type ClusterAddresses,
   clusterIdOf,
+  hostNamesOf,
   httpListenersOf,
+  httpNeedsLogin,
   isHttpRestricted,
   isWildcard,
   type Listener,
@@ -333,7 +335,13 @@ async function openHttpListeners({ io, config, settings, meter, attempt, tls }: 
     if (text === undefined) return null;
     const parsed = parseAddress(text);
     if (!parsed.ok) throw new SettingsRefused(`Invalid "${name}": ${parsed.message}`);
-    const security = { tls: tls.of(ADMIN_LISTENER), isRestricted: isHttpRestricted(config), origins: settings.adminOrigins };
+    const security = {
+      tls: tls.of(ADMIN_LISTENER),
+      isRestricted: isHttpRestricted(config),
+      needsLogin: httpNeedsLogin(config),
+      origins: settings.adminOrigins,
+      hosts: hostNamesOf(settings),
+    };
     const server = await listen(io, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, attempt.deadline, security);
     attempt.onFailure(() => server.close());
     return server;

@@ -1,4 +1,5 @@
 /** Kafka's access control entries, their codes on the wire, and filters. Source: KIP-140, KIP-290. */
+import { isInSubnet, parseSubnet } from "./subnets.ts";
 
 /** In these lists, the index of a name is its code on the wire and on disk. */
 export const RESOURCE_TYPES = ["unknown", "any", "topic", "group", "cluster", "transactional-id", "delegation-token", "user"] as const;
@@ -42,7 +43,7 @@ export interface Acl {
   readonly patternType: PatternType;
   /** For example `User:alice`, or `User:*`. */
   readonly principal: string;
-  /** An IP address, or `*`. */
+  /** An IP address, a subnet such as `10.0.0.0/8`, or `*`. */
   readonly host: string;
   readonly operation: AclOperation;
   readonly permission: Permission;
@@ -53,7 +54,8 @@ export type AclFilter = Partial<Omit<Acl, "patternType">> & { readonly patternTy
 
 export function matchesFilter(acl: Acl, filter: AclFilter): boolean {
   const isEqual = (field: keyof Acl) => filter[field] === undefined || filter[field] === acl[field];
-  if (!(["resourceType", "principal", "host", "operation", "permission"] as const).every(isEqual)) return false;
+  if (!(["resourceType", "principal", "operation", "permission"] as const).every(isEqual)) return false;
+  if (!isEqual("host") && !(isInSubnet(acl.host, filter.host!) && isInSubnet(filter.host!, acl.host))) return false;
   if (filter.patternType !== "match") return isEqual("patternType") && isEqual("resourceName");
   if (filter.resourceName === undefined) return true;
   if (acl.patternType === "prefixed") return filter.resourceName.startsWith(acl.resourceName);
@@ -72,6 +74,17 @@ export function aclProblem(acl: Readonly<Record<keyof Acl, string>>): string | n
   if (acl.resourceType === "cluster" && acl.resourceName !== CLUSTER_RESOURCE) {
     return invalid(`the name of the cluster resource must be "${CLUSTER_RESOURCE}"`);
   }
-  if (acl.host.includes("/")) return invalid(`the host "${acl.host}" is a subnet, which would never match. Name each address`);
+  if (!isAclHost(acl.host)) return invalid(`the host "${acl.host}" would never match. Use ${ACL_HOST_FORMS}`);
   return /:/.test(acl.principal) ? null : invalid(`the principal must have a type, as in "User:${acl.principal}"`);
 }
+
+export const ACL_HOST_FORMS = 'the IP address of a client, a subnet such as 10.0.0.0/8, or "*" for all';
+
+/** Returns whether the host of an ACL applies to any client. Names are never resolved, and no client has the address 0.0.0.0 or `::`. */
+export function isAclHost(host: string): boolean {
+  const subnet = parseSubnet(host);
+  return host === WILDCARD || (subnet !== null && subnet.bits !== "0".repeat(subnet.family === 4 ? 32 : 128));
+}
+
+/** Returns whether the host of an ACL applies to a client. An older version may have stored a host that is only equal as text. */
+export const matchesHost = ({ host }: Acl, address: string): boolean => host === WILDCARD || host === address || isInSubnet(address, host);

@@ -3,9 +3,15 @@ import { Hono } from "hono";
 import { browserGuard } from "../../lib/admin/guard.ts";
 
 /** Returns the status of a request to a node that listens on `boundTo` and is advertised as kafka.example. */
-async function status(boundTo: string, method: string, url: string, headers: Readonly<Record<string, string>> = {}): Promise<number> {
+async function status(
+  boundTo: string,
+  method: string,
+  url: string,
+  headers: Readonly<Record<string, string>> = {},
+  isOpen = true,
+): Promise<number> {
   const app = new Hono();
-  app.use("*", browserGuard({ boundTo, origins: ["https://proxy.example/"] }, () => ["kafka.example"]));
+  app.use("*", browserGuard({ boundTo, origins: ["https://proxy.example/"], isOpen, hosts: ["Kafka.example"] }, null));
   app.all("*", (context) => context.text("ok"));
   return (await app.request(url, { method, headers })).status;
 }
@@ -19,12 +25,25 @@ test("on loopback, Host must be localhost or an IP address, for reads too (DNS r
   }
 });
 
-test("on other addresses, programs may use any Host, but browsers can write only by an IP address or an advertised host", async () => {
-  expect(await status("0.0.0.0", "GET", "http://any.example/")).toBe(200);
-  expect(await status("0.0.0.0", "POST", "http://any.example/")).toBe(200);
-  expect(await status("0.0.0.0", "POST", "http://any.example/", { origin: "http://any.example" })).toBe(403);
-  expect(await status("0.0.0.0", "POST", "http://kafka.example/", { origin: "https://kafka.example" })).toBe(200);
-  expect(await status("0.0.0.0", "POST", "http://10.0.0.7:9644/", { origin: "http://10.0.0.7:9644" })).toBe(200);
+test("on other addresses, Host must be a name that no stranger can register, for reads too (DNS rebinding)", async () => {
+  const kubernetes = ["barnabas.shop.svc", "barnabas-0.barnabas.shop.svc.cluster.local."];
+  for (
+    const host of ["localhost", "10.0.0.7", "[fd00::7]", "kafka_1", ...kubernetes, "host.docker.internal", "kafka.example", "proxy.example"]
+  ) {
+    expect([host, await status("0.0.0.0", "GET", `http://${host}:9644/`)]).toEqual([host, 200]);
+  }
+  for (const host of ["other.example", "other.example.", "svc.other.example", "kafka.example.other.example", "other.xinternal"]) {
+    for (const method of ["GET", "POST"]) expect([host, await status("0.0.0.0", method, `http://${host}/`)]).toEqual([host, 403]);
+  }
+});
+
+test("with TLS or logins, programs may use any Host, but browsers can write only by a known one", async () => {
+  const secured = (method: string, url: string, headers = {}) => status("0.0.0.0", method, url, headers, false);
+  expect(await secured("GET", "http://any.example/")).toBe(200);
+  expect(await secured("POST", "http://any.example/")).toBe(200);
+  expect(await secured("POST", "http://any.example/", { origin: "http://any.example" })).toBe(403);
+  expect(await secured("POST", "http://kafka.example/", { origin: "https://kafka.example" })).toBe(200);
+  expect(await secured("POST", "http://10.0.0.7:9644/", { origin: "http://10.0.0.7:9644" })).toBe(200);
 });
 
 test("pages of other origins cannot write", async () => {

@@ -51,7 +51,7 @@ describe("barnabas", () => {
     [["srve"], 64, 'Unknown command "srve": did you mean "serve"?'],
     [["serve", "--lissten", "x"], 64, 'did you mean "--listen"?'],
     [["serve", "--listen", "0.0.0.0:0"], 78, "or add --insecure if the network is trusted"],
-    [["serve", "--listen", "127.0.0.1:0", "--admin", "0.0.0.0:0"], 78, 'Cannot listen at "0.0.0.0:0" without authentication'],
+    [["serve", "--listen", "10.0.0.7:0", "--admin", "0.0.0.0:0"], 78, 'Cannot listen at "0.0.0.0:0" without authentication'],
     [["serve", "--listen", "0.0.0.0:0", "--admin", "none", "--insecure"], 78, "without an advertised address"],
     [["serve", "--set", "num.partition=3"], 78, 'did you mean "num.partitions"?'],
     [["serve", "--config", "nowhere.properties"], 78, 'Cannot read the settings in "nowhere.properties"'],

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { ApiVersions, nodeId, UpdateFeatures } from "../../lib/protocol/mod.ts";
 import { VERSION_FEATURE, versionLevel } from "../../lib/state/mod.ts";
 import { runWith } from "../cli/fake.ts";
+import { added } from "../security/acls.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
 import { TestClient } from "./client.ts";
@@ -67,6 +68,7 @@ test("below level 2, all founders keep their votes, and no new command is sent t
     controller.changeVoter(nodeId(2), false, deadline),
     controller.removeNode(nodeId(2), deadline),
     controller.pinTopic("orders", true, deadline),
+    controller.changeAccess([added({ host: "10.0.0.0/8" })], deadline),
   ]);
   expect(rows).toMatchObject(rows.map(() => ({ error: "UNSUPPORTED_VERSION" })));
 });

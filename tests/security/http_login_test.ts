@@ -30,6 +30,20 @@ describe("logins", () => {
     [{ "listeners": "SSL://localhost:1", "ssl.client.auth": "requested" }, false],
     [{ "listeners": "SSL://localhost:1,SASL_PLAINTEXT://localhost:2", "listener.name.ssl.ssl.client.auth": "REQUIRED" }, true],
     [{ "listener.security.protocol.map": "ADMIN:SASL_SSL" }, true],
+    ...([
+      ["SASL_SSL://:1,PLAINTEXT://localhost:2", "0.0.0.0", true],
+      ["SASL_SSL://:1,PLAINTEXT://10.0.0.7:2", "0.0.0.0", true],
+      ["SASL_SSL://:1,PLAINTEXT://10.0.0.7:2", "10.0.0.7", false],
+      ["SASL_SSL://:1,PLAINTEXT://:2", "0.0.0.0", false],
+      ["SASL_SSL://[::]:1,PLAINTEXT://0.0.0.0:2", "[::]", true],
+      ["PLAINTEXT://localhost:1", "0.0.0.0", true],
+      ["PLAINTEXT://kafka:1", "0.0.0.0", false],
+    ] as const).flatMap(([listeners, host, expected]) =>
+      ["admin.listener", "schema.registry.listener"].map((name): [Record<string, string>, boolean] => [
+        { listeners, "advertised.host.name": "kafka", "schema.registry.enable": "true", [name]: `${host}:3` },
+        expected,
+      ])
+    ),
   ])("httpNeedsLogin(%j) is %p", (settings, expected) => {
     expect(httpNeedsLogin(new NodeSettings(loadSettings({ flags: new Map(Object.entries(settings)) }).given))).toBe(expected);
   });

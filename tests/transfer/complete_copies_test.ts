@@ -382,13 +382,13 @@ test("a restore names and skips the quotas, ACLs and settings that only Apache K
       { entity: { ip: "10.0.0.1" }, values: { connection_creation_rate: 5 } },
       { entity: { user: "alice" }, values: { producer_byte_rate: 9, vendor_rate: 1 } },
     ],
-    acls: [{ ...acl, operation: "unknown" }, { ...acl, operation: "read" }, { ...denial, host: "10.0.0.0/8" }, denial],
+    acls: [{ ...acl, operation: "unknown" }, { ...acl, operation: "read" }, { ...denial, host: "office.example" }, denial],
   });
   const secured = { "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS" };
   await using target = await startBroker({ settings: secured });
   const { code, out } = await cli(target, "restore", directory);
   expect(code).toBe(1);
-  expect(out).toMatch(/MORE access.*: deny User:alice read topic\/a from 10.0.0.0\/8$/m);
+  expect(out).toMatch(/MORE access.*: deny User:alice read topic\/a from office.example$/m);
   for (const name of ["vendor.tier=7", "10.0.0.1", "vendor_rate", "User:alice unknown"]) expect(out).toContain(name);
   expect(await withAdmin(target, (admin) => admin.listAcls())).toMatchObject([denial, { operation: "read", permission: "allow" }]);
   expect(await withAdmin(target, (admin) => admin.listQuotas())).toEqual([{

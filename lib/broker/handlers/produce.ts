@@ -7,6 +7,7 @@
  * - Errors include the invalid records (KIP-467) and the current leader (KIP-951).
  * - Batches beyond the `ValidationBudget` of a request get NOT_ENOUGH_REPLICAS, which producers retry.
  * - The first batch of a transaction in a partition waits until the partition has been added to the transaction (KIP-890).
+ * - No client can write to an internal topic. Kafka allows it for the client id `__admin_client`, which any client can send.
  * - If a topic requires schema ids, a request with an unknown one waits until this node has read the new schemas.
  */
 import { type Deadline, narrow } from "../../io/mod.ts";
@@ -45,8 +46,6 @@ interface Row extends PartitionResponse {
 
 /** Time that the handler may run beyond the client's `timeout_ms`, so that it can report which partitions timed out. */
 const REPLY_MS = 5_000;
-/** Client id of Kafka's internal admin clients, which may write to internal topics. Like all clients, they need an ACL for the topic. */
-const INTERNAL_TOPIC_WRITERS = "__admin_client";
 
 export const produce = handler<ProduceRequest, ProduceResponse>({
   api: Produce,
@@ -121,13 +120,13 @@ function appendTopic(
   leaders: Set<number>,
   joins: Joins | null,
 ): TopicResponse {
-  const { services, apiVersion, bufferRef, clientId } = context;
+  const { services, apiVersion, bufferRef } = context;
   const byId = apiVersion >= 13;
   const image = byId ? services.controller.image.topicById(topic.topicId) : services.controller.image.topics.get(topic.name) ?? null;
   const { acks } = options;
   const refusal = image === null
     ? byId ? "UNKNOWN_TOPIC_ID" : "UNKNOWN_TOPIC_OR_PARTITION"
-    : image.internal && clientId !== INTERNAL_TOPIC_WRITERS
+    : image.internal
     ? "INVALID_TOPIC_EXCEPTION"
     : null;
   const rows = new Array<Row>(topic.partitionData.length);

@@ -1,6 +1,7 @@
 /**
  * ExportUsers and ImportUsers, version 0: copy the stored SCRAM keys of users to another cluster (decision 61). Kafka's own APIs neither
- * return these keys nor accept them. Both need the permission to alter the cluster, with which a caller can set every password anyway.
+ * return these keys nor accept them. Both need the permission to alter the cluster. With the keys, a caller could guess passwords
+ * unnoticed, so a cluster that allows everything by default gives them only to its super users.
  */
 import { ExportUsers, ImportUsers, type Infer, SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN, SCRAM_MECHANISMS } from "../../protocol/mod.ts";
 import { type AccessRecord, refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
@@ -16,8 +17,13 @@ const KEY_BYTES = [32, 64];
 export const exportUsers = handler({
   api: ExportUsers,
   access: onCluster("alter"),
-  async handle(_request, { services: { controller }, deadline }) {
+  async handle(_request, { services: { controller, authorizer }, connection, deadline }) {
     await controller.current(deadline);
+    if (controller.image.access.users.size > 0 && !authorizer.isAdministrator(connection)) {
+      const message =
+        `Cannot export the keys of users: add ${connection.principal} to "super.users", or enforce ACLs and allow it to alter the cluster`;
+      return { ...outcome("CLUSTER_AUTHORIZATION_FAILED", message), credentials: [] };
+    }
     const credentials = [...controller.image.access.users].flatMap(([user, stored]) =>
       SCRAM_MECHANISMS.flatMap((name, at) => stored[name] === undefined ? [] : [{ user, mechanism: at + 1, ...stored[name] }])
     );

@@ -60,7 +60,12 @@ const add = command({
   flags: {
     ...OPERATION_FLAGS,
     "deny": { type: "boolean", help: "deny the operations, even if another ACL allows them" },
-    "host": { type: "string", value: "IP", default: WILDCARD, help: "only for clients with this address" },
+    "host": {
+      type: "string",
+      value: "IP",
+      default: WILDCARD,
+      help: "only for clients with this address, or in this subnet, such as 10.0.0.0/8",
+    },
   },
   arguments: { user: USER, resources: RESOURCES },
   examples: [

@@ -1,7 +1,7 @@
 /** State machine with the transactional ids of one `__transaction_state` partition. `ShardHost` runs it. */
 import { unpooled } from "../../io/mod.ts";
 import type { KafkaErrorName } from "../../protocol/errors.ts";
-import { decodeBatch, forEachBatch, isControl, lastOffsetOf, readBatchHeader } from "../../protocol/records/mod.ts";
+import { forEachBatch, isControl, lastOffsetOf, readBatchHeader } from "../../protocol/records/mod.ts";
 import type { AppendResult, Partition } from "../../replication/types.ts";
 import type { Now } from "../../state/groups/mod.ts";
 import {
@@ -15,7 +15,7 @@ import {
   type TransactionSettings,
   TransactionsMachine,
 } from "../../state/transactions/mod.ts";
-import { DECOMPRESSED_BYTES_MAX, encodeBatches } from "../log_format.ts";
+import { encodeBatches, recordsIn } from "../log_format.ts";
 import type { Shard } from "../shard.ts";
 import type { MarkerSender } from "./marker_sender.ts";
 
@@ -66,10 +66,7 @@ export class TransactionShard implements Shard<TransactionsCommand, Transactions
     forEachBatch(bytes, (at) => {
       next = lastOffsetOf(bytes, at) + 1;
       if (isControl(readBatchHeader(bytes, at))) return;
-      for (const { key, value } of decodeBatch(bytes, at, DECOMPRESSED_BYTES_MAX)) {
-        const record = key === null ? null : decodeTransactionRecord(key, value);
-        if (record !== null) this.machine.replay(record);
-      }
+      for (const record of recordsIn(bytes, at, decodeTransactionRecord)) this.machine.replay(record);
     });
     return next;
   }

@@ -3,6 +3,7 @@ import { IoFailed } from "../errors.ts";
 import type { Address, HttpHandler, Listener } from "../io.ts";
 import { BODY_BYTES_MAX, DEFAULT_HOST, IDLE_TIMEOUT_S } from "./http_limits.ts";
 import { isBun } from "./runtime.ts";
+import { plainIp } from "./tcp.ts";
 
 export async function listenHttp(address: Address, serve: HttpHandler, connectionsMax: number): Promise<Listener> {
   try {
@@ -31,7 +32,7 @@ function listenWithBun(address: Address, serve: HttpHandler): Listener {
       // The idle timeout must not end a request that waits for its handler. Bun suspends the timeout by itself at the end of a body.
       if (!hasBody(request)) server.timeout(request, 0);
       try {
-        return await serve(complete, ip === null ? null : { host: ip.address, port: ip.port });
+        return await serve(complete, ip === null ? null : { host: plainIp(ip.address), port: ip.port });
       } finally {
         server.timeout(request, IDLE_TIMEOUT_S);
       }

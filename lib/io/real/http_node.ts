@@ -78,7 +78,11 @@ function httpServer(serve: HttpHandler, sessions: WeakMap<object, TlsSession>): 
       if (Number(request.headers.get("content-length") ?? 0) > BODY_BYTES_MAX) return new Response(null, { status: 413 });
       const { socket } = (env as HttpBindings | Http2Bindings).incoming;
       const { remoteAddress, remotePort } = socket;
-      return serve(request, remoteAddress === undefined ? null : { host: remoteAddress, port: remotePort ?? 0 }, sessions.get(socket));
+      return serve(
+        request,
+        remoteAddress === undefined ? null : { host: plainIp(remoteAddress), port: remotePort ?? 0 },
+        sessions.get(socket),
+      );
     },
     { hostname: DEFAULT_HOST, overrideGlobalObjects: false },
   );

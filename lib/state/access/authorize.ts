@@ -1,5 +1,5 @@
 /** Decides whether a principal may perform an operation, with the rules of Kafka's StandardAuthorizer (KIP-801). */
-import { type Acl, type AclOperation, ALL_USERS, type ResourceType, WILDCARD } from "../../protocol/mod.ts";
+import { type Acl, type AclOperation, ALL_USERS, matchesHost, type ResourceType, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { AccessImage } from "./types.ts";
 
 export interface AccessRules {
@@ -33,7 +33,7 @@ export function authorize(image: AccessImage, rules: AccessRules, request: Acces
   if (rules.superUsers.has(request.principal)) return { isAllowed: true, reason: "super-user" };
   const acls = image.aclsOf(request.resourceType, request.resourceName);
   if (acls.length === 0) return { isAllowed: rules.allowsWithoutAcls, reason: "no-acls" };
-  const matching = acls.filter((acl) => appliesTo(acl, request));
+  const matching = acls.filter((acl) => appliesTo(acl, request) && !reachesSchemas(acl, request));
   const acl = matching.find(({ permission }) => permission === "deny") ?? matching[0];
   return acl === undefined ? { isAllowed: false, reason: "no-match" } : { isAllowed: acl.permission === "allow", reason: "acl", acl };
 }
@@ -53,13 +53,16 @@ export function authorizeAny(image: AccessImage, rules: AccessRules, request: Om
 
 function appliesTo(acl: Acl, { principal, host, operation }: Omit<AccessRequest, "resourceName">): boolean {
   if (acl.principal !== principal && acl.principal !== ALL_USERS) return false;
-  if (acl.host !== WILDCARD && canonical(acl.host) !== canonical(host)) return false;
+  if (!matchesHost(acl, host)) return false;
   if (acl.operation === operation || acl.operation === "all") return true;
   return acl.permission === "allow" && IMPLIED_BY[operation]?.includes(acl.operation) === true;
 }
 
-/** Returns the short form of an IPv6 address. Java, and so the ACLs from Apache Kafka, write `::1` as `0:0:0:0:0:0:0:1`. */
-function canonical(host: string): string {
-  const url = `http://[${host}]`;
-  return host.includes(":") && URL.canParse(url) ? new URL(url).hostname : host;
+/**
+ * Returns whether an ACL would let a producer for many topics write to `_schemas`. It could then delete schemas and change the settings of
+ * the registry, which need other permissions.
+ */
+function reachesSchemas(acl: Acl, { resourceType, resourceName, operation }: AccessRequest): boolean {
+  return resourceType === "topic" && resourceName === SCHEMAS_TOPIC && operation === "write" &&
+    acl.permission === "allow" && acl.operation === "write" && acl.resourceName !== SCHEMAS_TOPIC;
 }

@@ -188,7 +188,7 @@ async function readClusterParts(session: Session): Promise<ClusterBackup> {
     read.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;
       if (error.error === "CLUSTER_AUTHORIZATION_FAILED") {
-        notes.leaveOut(`The backup has no ${name}: its user was not allowed to read them`);
+        notes.leaveOut(`The backup has no ${name}: its user was not allowed to read them. Use one of "super.users"`);
       } else if (error.error === "UNSUPPORTED_VERSION") notes.say(`The backup has no ${name}: the cluster could not export them`);
       else if (error.error !== "SECURITY_DISABLED") throw error;
       return [];

@@ -57,7 +57,12 @@ export async function planAccess(session: Session, { credentials, quotas, acls }
 
 async function planUsers(session: Session, credentials: AccessCopy["credentials"]): Promise<AccessCopy["credentials"]> {
   if (credentials.length === 0) return [];
-  const existing = Map.groupBy(await exportUsers(session), ({ user }) => user);
+  const stored = await exportUsers(session).catch(async (error: unknown) => {
+    if (!(error instanceof KafkaError) || error.error !== "CLUSTER_AUTHORIZATION_FAILED") throw error;
+    // Without their keys, all existing users count as different.
+    return (await session.admin.listUsers()).map(({ name }) => ({ user: name }));
+  });
+  const existing = Map.groupBy(stored, ({ user }) => user);
   for (const [user, ofUser] of Map.groupBy(credentials, ({ user }) => user)) {
     const differs = existing.has(user) && JSON.stringify(existing.get(user)) !== JSON.stringify(ofUser);
     if (differs) session.notes.add("Kept the passwords of existing users", [user]);

@@ -206,11 +206,11 @@ test("Produce returns the current leader and its address since version 10", asyn
   expect((await ask(9)).nodeEndpoints).toEqual([]);
 });
 
-test("Produce lets the admin client write to internal topics, as Kafka does", async () => {
+test("Produce refuses internal topics also for the client id __admin_client", async () => {
   const setup = broker();
   const response = produce.handle(request([{ name: "__consumer_offsets" }]), setup.context(9, { clientId: "__admin_client" }));
   setup.storage.sync();
-  expect(rowOf(await response as ProduceResponse).errorCode).toBe(0);
+  expect(rowOf(await response as ProduceResponse).errorCode).toBe(errorCode("INVALID_TOPIC_EXCEPTION"));
 });
 
 test("Produce to 1,000 partitions in one request appends and acknowledges each", async () => {

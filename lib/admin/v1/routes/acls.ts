@@ -3,9 +3,11 @@ import { z } from "@hono/zod-openapi";
 import type { Services } from "../../../broker/mod.ts";
 import {
   type Acl as StoredAcl,
+  ACL_HOST_FORMS,
   ACL_OPERATIONS,
   type AclFilter,
   CLUSTER_RESOURCE,
+  isAclHost,
   matchesFilter,
   RESOURCE_TYPES,
   WILDCARD,
@@ -28,7 +30,10 @@ const fields = {
     description: "`User:NAME`. In an ACL, `User:*` means all users",
     example: "User:alice",
   }),
-  host: name.openapi({ description: "IP address of the client. In an ACL, `*` means all addresses", example: "*" }),
+  host: name.openapi({
+    description: "IP address of the client. In an ACL also a subnet such as `10.0.0.0/8`, or `*` for all",
+    example: "*",
+  }),
   operation: z.enum(ACL_OPERATIONS).exclude(["unknown", "any"]).openapi({ description: "Kafka's operation", example: "read" }),
   resourceType: z.enum(RESOURCE_TYPES).exclude(["unknown", "any"]).openapi({ description: "Type of the resource", example: "topic" }),
   resourceName: name.openapi({
@@ -42,7 +47,7 @@ const fields = {
 export const Acl = z.object(fields).openapi("Acl");
 const NewAcl = z.strictObject({
   ...fields,
-  host: fields.host.default(WILDCARD),
+  host: fields.host.refine(isAclHost, ACL_HOST_FORMS).default(WILDCARD),
   patternType: fields.patternType.default("literal"),
   permission: fields.permission.default("allow"),
 }).refine(({ resourceType, resourceName }) => resourceType !== "cluster" || resourceName === CLUSTER_RESOURCE, {
@@ -164,7 +169,13 @@ function checkAclsRoute(api: Api, { authorizer, settings }: Services): void {
     summary: "Explain a decision",
     description: "Whether the ACLs allow a principal an operation, and why. Without `host`, only ACLs for all hosts apply. " +
       `The default of \`resourceName\` is \`${CLUSTER_RESOURCE}\`.`,
-    query: { principal, host: host.optional(), operation, resourceType, resourceName: resourceName.optional() },
+    query: {
+      principal,
+      host: host.refine(isAclHost, "an IP address").optional(),
+      operation,
+      resourceType,
+      resourceName: resourceName.optional(),
+    },
     access: [onCluster("describe")],
     answer: Decision,
     answers: { 200: "The decision, also if it is a denial" },

@@ -77,6 +77,19 @@ export class Authorizer {
     return !this.isOn || this.#cached(caller, operation, resourceType, null);
   }
 
+  /** Returns whether the caller is a super user, or an ACL allows it to alter the cluster. Lenient settings and a missing authorizer do not count. */
+  isAdministrator({ principal, remote: { host } }: Caller): boolean {
+    const { isAllowed, reason } = this.decide({
+      principal,
+      host,
+      operation: "alter",
+      resourceType: "cluster",
+      resourceName: CLUSTER_RESOURCE,
+    });
+    // Without an authorizer, every caller can store ACLs over HTTP.
+    return reason === "super-user" || (this.isOn && !this.#settings.authorizerLogOnly && isAllowed && reason === "acl");
+  }
+
   /** Returns the decision of the ACLs with its reason, also if they are not enforced. */
   decide(request: AccessRequest): AccessDecision {
     return authorize(this.#controller.image.access, this.#rules, request);

@@ -19,7 +19,7 @@ export {
   type TimerHandle,
 } from "./deadline.ts";
 export { MemoryBudget, memoryShare, type MemoryUse } from "./memory_budget.ts";
-export type { MemoryPool, Reservation } from "./memory_pool.ts";
+export { MemoryPool, type Reservation } from "./memory_pool.ts";
 export { SyncGate } from "./sync_gate.ts";
 export { nextTurn } from "./turns.ts";
 export { broken, invariant, InvariantBroken } from "../invariant.ts";

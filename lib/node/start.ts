@@ -484,7 +484,7 @@ function createBroker(
   http: Pick<NodeParts, "admin" | "registry">,
 ) {
   const { io, nodeId, settings, config } = context;
-  const schemas = new SchemaLog(io, schemaTopic(() => services));
+  const schemas = new SchemaLog(io, schemaTopic(() => services), context.memory.shareOf("registry"));
   const services: RegistryServices = {
     io,
     nodeId,
@@ -512,7 +512,7 @@ function createBroker(
     faults: context.faults ?? (settings.adminFaultsEnable ? new FaultSet() : undefined),
     recordCheck: new SchemaCheck(io, settings, schemas),
     schemas,
-    schemaParser: new SchemaParser(io),
+    schemaParser: new SchemaParser(io, context.memory.shareOf("registry")),
     execute: (...request) => execute(...request),
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);

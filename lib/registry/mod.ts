@@ -7,5 +7,6 @@ export type { RegistryServices } from "./services.ts";
 export { SchemaLog } from "./topic/schema_log.ts";
 export { SchemaParser } from "./topic/schema_parser.ts";
 export { schemaTopic } from "./topic/schema_topic.ts";
-export { SubjectAccess, topicOfSubject } from "./subject_access.ts";
+export { topicOfSubject } from "./state/mod.ts";
+export { SubjectAccess } from "./subject_access.ts";
 export { errorResponse as registryErrorResponse } from "./rest/response.ts";

@@ -4,9 +4,7 @@
  */
 import type { Authorizer, Caller } from "../broker/mod.ts";
 import type { AclOperation } from "../protocol/mod.ts";
-import { contextOf, isContext, type Registry, RegistryError, type SchemaVersion } from "./state/mod.ts";
-
-export const topicOfSubject = (subject: string): string => subject.slice(contextOf(subject).length).replace(/(?<=.)-(?:key|value)$/, "");
+import { isContext, type Registry, RegistryError, type SchemaVersion, topicOfSubject } from "./state/mod.ts";
 
 export class SubjectAccess {
   readonly #authorizer: Authorizer;

@@ -21,7 +21,7 @@ async function start() {
     await (services.storage as NodeStorage).maintain();
   };
   const soon = () => services.io.deadlines.in("test", 30_000);
-  const copy = new SchemaLog(services.io, topic);
+  const copy = new SchemaLog(services.io, topic, Infinity);
   return { cluster, rest, topic, copy, compact, soon, [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() };
 }
 

@@ -18,9 +18,9 @@ test("BodyBudget refuses large bodies while 16 MiB are in use, and accepts small
 });
 
 test("GET /schemas counts metadata towards the limit of its response", async () => {
-  await using started = await startRegistry();
+  await using started = await startRegistry({ settings: { "memory.limit.bytes": String(256 * MIB) } });
   const body = JSON.stringify({ schema: '"int"', metadata: { properties: { owner: "x".repeat(1_000_000) } } });
-  for (let at = 0; at < 34; at++) await started.rest(`POST /subjects/s${at}/versions`, body);
+  for (let at = 0; at < 3; at++) await started.rest(`POST /subjects/s${at}/versions`, body);
   expect((await started.rest("GET /schemas")).message).toContain("read it in parts");
-  expect(await started.rest("GET /schemas?offset=33")).toHaveLength(1);
-}, 60_000);
+  expect(await started.rest("GET /schemas?offset=2")).toHaveLength(1);
+});

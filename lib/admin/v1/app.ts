@@ -169,6 +169,7 @@ function apiOf(services: Services): Api {
 /** Converts the errors that a read of the registry can have. */
 function registryProblem({ kind, message }: RegistryError): Response {
   if (kind === "not-authorized") return problem(kind, message);
+  if (kind === "no-memory") return kafkaProblemReply(kafkaProblem("BROKER_NOT_AVAILABLE", message));
   if (kind === "unavailable") return kafkaProblemReply(kafkaProblem("LEADER_NOT_AVAILABLE", message));
   return problem("not-found", `${message} Check the list of subjects, or register the schema first`);
 }

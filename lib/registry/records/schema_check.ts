@@ -44,7 +44,7 @@ export class SchemaCheck implements RecordCheck {
       // Producers retry this error on the same leader.
       const message = `Cannot check schema ids: ${error.message}`;
       const retry: BatchRefusal = { ok: false, error: "NOT_ENOUGH_REPLICAS", message, recordErrors: [] };
-      const refused = this.#refusalsWith(schemas.recent() ?? new Registry(), batches);
+      const refused = this.#refusalsWith(schemas.recent() ?? new Registry(0), batches);
       const doubtful = batches.filter(({ topic, bytes }) => isProtected(topic) || refused.has(bytes));
       return new Map(doubtful.map(({ bytes }) => [bytes, retry]));
     }

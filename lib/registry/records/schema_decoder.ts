@@ -1,7 +1,7 @@
 /** Decodes the keys and values of one request with their schemas. A failure affects only its key or value. */
 import type { Call } from "../../broker/mod.ts";
 import { type Deadline, narrow } from "../../io/mod.ts";
-import { InvalidPayload, InvalidSchema, type ParsedSchema, type RecordPart, type SchemaId, splitSchemaId } from "../../formats/mod.ts";
+import { InvalidPayload, InvalidSchema, type RecordPart, type SchemaId, splitSchemaId } from "../../formats/mod.ts";
 import { forEachRecord, type RecordHeader, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { RegistryServices } from "../services.ts";
 import { type Registry, RegistryError, type SchemaVersion } from "../state/mod.ts";
@@ -33,7 +33,7 @@ interface FoundSchema {
   /** The versions with the id whose subjects the caller may see. */
   readonly visible: readonly SchemaVersion[];
   /** The schema, or the reason why it is missing. */
-  readonly parsed: ParsedSchema | string;
+  readonly schema: { readonly registry: Registry; readonly version: SchemaVersion } | string;
 }
 
 /** Returns false if no record of a decompressed batch has a schema id. */
@@ -76,20 +76,22 @@ export class SchemaDecoder {
       if (split === null) continue;
       const { id, payload } = split;
       if (!this.#found.has(id)) this.#found.set(id, await this.#find(id));
-      const { visible, parsed } = this.#found.get(id)!;
+      const { visible, schema } = this.#found.get(id)!;
       const own = `${this.#topic}-${part}`;
       const { subject = null, version = null } = visible.findLast(({ subject }) => subject === own) ?? visible[0] ?? {};
-      decoded[part] = { schemaId: id, subject, version, ...await this.#toJson(parsed, payload) };
+      decoded[part] = { schemaId: id, subject, version, ...await this.#toJson(schema, payload) };
     }
     return decoded;
   }
 
-  async #toJson(parsed: ParsedSchema | string, payload: Uint8Array): Promise<Pick<DecodedPart, "json" | "problem">> {
-    if (typeof parsed === "string") return { json: null, problem: parsed };
+  async #toJson(schema: FoundSchema["schema"], payload: Uint8Array): Promise<Pick<DecodedPart, "json" | "problem">> {
+    if (typeof schema === "string") return { json: null, problem: schema };
     const { io: { clock }, schemaParser } = this.#services;
+    const { registry, version } = schema;
     try {
       // Small records share the turn of one step.
-      const json = clock.mono() < this.#turnEndsAt ? parsed.decode(payload) : await schemaParser.step(this.#deadline, () => {
+      const atOnce = clock.mono() < this.#turnEndsAt ? schemaParser.cached(version)?.decode(payload) : undefined;
+      const json = atOnce ?? await schemaParser.use(registry, version, this.#deadline, (parsed) => {
         this.#turnEndsAt = clock.mono() + TURN_MS;
         return parsed.decode(payload);
       });
@@ -103,11 +105,11 @@ export class SchemaDecoder {
     const registry = this.#afterMiss?.registry ?? await this.#registryFor(id);
     const versions = registry.withId(id);
     const visible = versions.filter(({ subject }) => this.#access.maySee(subject));
-    if (versions.length === 0) return { visible, parsed: this.#afterMiss?.problem ?? UNKNOWN_ID };
+    if (versions.length === 0) return { visible, schema: this.#afterMiss?.problem ?? UNKNOWN_ID };
     if (!this.#access.mayRead(registry, versions)) {
-      return { visible, parsed: 'the user may not "describe" any topic whose subject has this schema: ask an administrator for an ACL' };
+      return { visible, schema: 'the user may not "describe" any topic whose subject has this schema: ask an administrator for an ACL' };
     }
-    return { visible, parsed: await this.#services.schemaParser.parsed(registry, versions[0]!, this.#deadline).catch(problemOf) };
+    return { visible, schema: { registry, version: versions[0]! } };
   }
 
   /** Returns this node's copy of the registry. Tries to update the copy first if it lacks the id. */

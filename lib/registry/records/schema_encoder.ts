@@ -1,6 +1,6 @@
 /** Encodes the keys and values of one request with their schemas. */
 import type { Call } from "../../broker/mod.ts";
-import { InvalidPayload, InvalidSchema, type RecordPart, splitSchemaId, withSchemaId } from "../../formats/mod.ts";
+import { InvalidPayload, InvalidSchema, type ParsedSchema, type RecordPart, splitSchemaId, withSchemaId } from "../../formats/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { RecordHeader } from "../../protocol/mod.ts";
 import type { RegistryServices } from "../services.ts";
@@ -49,9 +49,8 @@ export class SchemaEncoder {
       if (splitSchemaId(part, new Uint8Array(), headers) !== null) {
         throw new InvalidPayload(`the header "__${part}_schema_id" already names a schema: remove this header`);
       }
-      const parsed = await schemaParser.parsed(registry, version, this.#deadline);
-      const encode = () => parsed.encode(typeof data === "string" ? data : JSON.stringify(data), message);
-      return withSchemaId(version.id, await schemaParser.step(this.#deadline, encode));
+      const encode = (parsed: ParsedSchema) => parsed.encode(typeof data === "string" ? data : JSON.stringify(data), message);
+      return withSchemaId(version.id, await schemaParser.use(registry, version, this.#deadline, encode));
     } catch (error) {
       if (!(error instanceof InvalidPayload || error instanceof InvalidSchema)) throw error;
       throw new CannotEncode(part, `version ${version.version} of subject "${subject}"`, error);

@@ -1,7 +1,7 @@
 /** A schema that a client has sent for a subject. Finds an equal version, and compares the schema with earlier ones. */
 import { InvalidSchema, type ParsedSchema, type SchemaReference, sortedJson } from "../../formats/mod.ts";
 import { referencedName, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
-import { sourceIn } from "../topic/schema_parser.ts";
+import { hashOf, sourceIn } from "../topic/schema_parser.ts";
 import { type SchemaBody, schemaBody } from "./bodies.ts";
 import type { RegistryRequest } from "./request.ts";
 
@@ -49,10 +49,10 @@ export class Candidate {
     const form = normalizes(this.#request, this.#registry) ? "normalized" : "canonical";
     const { metadata, ruleSet } = this.body;
     const restOf = (one: SubjectSchema) => sortedJson([byName(one.references), metadata && one.metadata, ruleSet && one.ruleSet]);
-    const rest = restOf(this.schema);
+    const [rest, hash] = [restOf(this.schema), hashOf(this.schema.schema)];
     for (const version of versions.filter(({ schemaType }) => schemaType === this.schema.schemaType).reverse()) {
       const isSameText = version.schema === this.schema.schema ||
-        await schemaParser.textOf(this.#registry, version, form, deadline) === this.schema.schema;
+        await schemaParser.hashOfText(this.#registry, version, form, deadline) === hash;
       if (isSameText && await schemaParser.step(deadline, () => restOf(version) === rest)) return version;
     }
     return undefined;
@@ -74,13 +74,14 @@ export class Candidate {
     if (version.schemaType !== this.schema.schemaType) {
       return [`The new schema is ${this.schema.schemaType}, but ${name} is ${version.schemaType} (SCHEMA_TYPE_CHANGED)`];
     }
-    const parsed = await schemaParser.parsed(this.#registry, version, deadline).catch((error) => {
+    const use = <T>(work: (stored: ParsedSchema) => T) => schemaParser.use(this.#registry, version, deadline, work);
+    await use(() => {}).catch((error) => {
       throw error instanceof InvalidSchema ? new InvalidSchema(`Cannot compare it with ${name}: ${error.message}`) : error;
     });
-    const [older, newer] = [{ name, parsed }, { name: "the new schema", parsed: this.#parsed }];
-    const read = (reader: typeof older, writer: typeof older) =>
-      schemaParser.step(deadline, () => reader.parsed.problemsReading(writer.parsed, { reader: reader.name, writer: writer.name }));
-    const problems = [...isBackward ? await read(newer, older) : [], ...isForward ? await read(older, newer) : []];
+    const problems = [
+      ...isBackward ? await use((stored) => this.#parsed.problemsReading(stored, { reader: "the new schema", writer: name })) : [],
+      ...isForward ? await use((stored) => stored.problemsReading(this.#parsed, { reader: name, writer: "the new schema" })) : [],
+    ];
     return problems.map(({ path, message, rule }) => `${path}: ${message} (${rule})`);
   }
 }

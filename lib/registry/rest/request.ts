@@ -81,6 +81,6 @@ export class RegistryRequest {
     this.isChange = true;
     const writer = await schemaWriter(this.services, this.deadline);
     if (writer !== this.services.nodeId) throw new OnWriter(writer);
-    return await this.services.schemas.change(this.deadline, decide);
+    return await this.services.schemas.change(this.deadline, this.call.caller.principal, decide);
   }
 }

@@ -4,8 +4,8 @@ import { contextOf, type Registry, RegistryError, schemaFields, type SchemaVersi
 import type { RegistryRequest, Route } from "./request.ts";
 import { textResponse } from "./response.ts";
 
-/** Maximum length of a list of schemas. A larger one would block the node. */
-const LISTED_LENGTH_MAX = 32 * 1024 * 1024;
+/** Maximum length of a list of schemas, as a part of the node's memory for the registry. */
+const LISTED_PART = 1 / 8;
 
 const read = (path: string, handle: Route["handle"]): Route => ({ method: "GET", path, access: "in-handler", handle });
 
@@ -43,8 +43,7 @@ export async function formatted(request: RegistryRequest, registry: Registry, fo
     throw new RegistryError("invalid-request", 'The format "resolved" is not supported: read the references of the schema instead');
   }
   if (format !== "serialized" || found.schemaType !== "PROTOBUF") return found;
-  const parsed = await schemaParser.parsed(registry, found, deadline);
-  return { ...found, schema: await schemaParser.step(deadline, () => parsed.serialized!()) };
+  return { ...found, schema: await schemaParser.use(registry, found, deadline, (parsed) => parsed.serialized!()) };
 }
 
 const contextName = (subject: string): string => contextOf(subject).slice(1, -1) || ".";
@@ -56,17 +55,19 @@ async function listContexts(request: RegistryRequest) {
 async function listSchemas(request: RegistryRequest) {
   const registry = await request.registry();
   const [withDeleted, from] = [request.flag("deleted"), request.flag("latestOnly") ? -1 : 0];
-  return await request.services.schemaParser.step(request.deadline, () => {
-    const versions = visibleSubjects(request, registry).flatMap((subject) => registry.versions(subject, withDeleted).slice(from));
-    let length = 0;
-    const texts = request.page(versions).map((version) => {
-      const text = JSON.stringify(versionFields(version));
-      length += text.length;
-      if (length <= LISTED_LENGTH_MAX) return text;
-      throw new RegistryError("invalid-request", 'The response would be too large: read it in parts, with "offset" and "limit"');
-    });
-    return textResponse(`[${texts.join()}]`);
-  });
+  const { services: { schemaParser, memory }, call, deadline } = request;
+  return await schemaParser.inTurn(call.caller.principal, deadline, () =>
+    schemaParser.step(deadline, () => {
+      const versions = visibleSubjects(request, registry).flatMap((subject) => registry.versions(subject, withDeleted).slice(from));
+      let length = 0;
+      const texts = request.page(versions).map((version) => {
+        const text = JSON.stringify(versionFields(version));
+        length += text.length;
+        if (length <= memory.shareOf("registry") * LISTED_PART) return text;
+        throw new RegistryError("invalid-request", 'The response would be too large: read it in parts, with "offset" and "limit"');
+      });
+      return textResponse(`[${texts.join()}]`);
+    }));
 }
 
 async function schemaReply(request: RegistryRequest) {

@@ -1,4 +1,4 @@
-/** Turns changes of the registry into records. All functions throw `RegistryError` to refuse a change. The caller checks compatibility. */
+/** Turns changes of the registry into records. All functions throw `RegistryError` to refuse a change. The caller checks compatibility and memory. */
 import { fingerprintOf, guidOf } from "../../formats/mod.ts";
 import { RegistryError } from "./errors.ts";
 import { type VersionName, versionOf, versionsOf } from "./lookup.ts";
@@ -27,9 +27,6 @@ export interface WantedNumbers {
   readonly version?: number | undefined;
 }
 
-/** Each node keeps the whole registry in memory. */
-const BYTES_MAX = 256 * 1024 * 1024;
-
 const notPermitted = (message: string) => new RegistryError("not-permitted", message);
 const nameOf = (name: string): string => name === "" ? "the registry" : `"${name}"`;
 
@@ -37,7 +34,7 @@ const nameOf = (name: string): string => name === "" ? "the registry" : `"${name
 export function addVersion(registry: Registry, schema: SubjectSchema, wanted: WantedNumbers): RegistryDecision<SchemaVersion> {
   const { subject } = schema;
   if (isContext(subject)) throw new RegistryError("invalid-subject", "The name of the subject is empty");
-  checkAddition(registry, subject);
+  checkSubjectName(subject);
   checkWritable(registry, subject);
   const refuse = (why: string) => notPermitted(`Cannot register a schema for "${subject}": ${why}`);
   const isImport = registry.mode(subject) === "IMPORT";
@@ -79,9 +76,10 @@ export function deleteVersion(registry: Registry, subject: string, name: Version
   const found = versionOf(registry, subject, name, true);
   const { version } = found;
   checkDeletion(registry, "version", `Version ${version} of "${subject}"`, [found], isPermanent);
-  if (isPermanent) return { records: removalOf(found), reply: version };
+  if (isPermanent) return { records: removalOf(registry, found), reply: version };
   const settings = registry.versions(subject).length === 1 ? withoutSettings(registry, subject) : [];
-  return { records: [{ keytype: "SCHEMA", subject, version, value: { ...found, deleted: true } }, ...settings], reply: version };
+  const owner = registry.ownerOf(found);
+  return { records: [{ keytype: "SCHEMA", subject, version, value: { ...found, deleted: true }, owner }, ...settings], reply: version };
 }
 
 /** Replies with the numbers of the deleted versions. Only a soft-deleted subject can be deleted permanently. */
@@ -89,7 +87,7 @@ export function deleteSubject(registry: Registry, subject: string, isPermanent: 
   const all = versionsOf(registry, subject, true);
   checkDeletion(registry, "subject", `Subject "${subject}"`, all, isPermanent);
   const reply = registry.versions(subject, isPermanent).map(({ version }) => version);
-  if (isPermanent) return { records: all.flatMap(removalOf), reply };
+  if (isPermanent) return { records: all.flatMap((one) => removalOf(registry, one)), reply };
   return {
     records: [{ keytype: "DELETE_SUBJECT", subject, value: { version: all.at(-1)!.version } }, ...withoutSettings(registry, subject)],
     reply,
@@ -117,8 +115,8 @@ function checkDeletion(
   throw new RegistryError("referenced", `${name} is referenced by the schema with id ${referrer.id}: first delete that schema${how}`);
 }
 
-const removalOf = (found: SchemaVersion): readonly RegistryRecord[] => [
-  reservationOf(found),
+const removalOf = (registry: Registry, found: SchemaVersion): readonly RegistryRecord[] => [
+  reservationOf(found, registry.ownerOf(found)),
   { keytype: "SCHEMA", subject: found.subject, version: found.version, value: null },
 ];
 
@@ -129,7 +127,7 @@ const withoutSettings = (registry: Registry, subject: string): readonly Registry
 
 /** Changes the given settings of a subject or context, and keeps its others. */
 export function setConfig(registry: Registry, subject: string, changes: SubjectConfig): RegistryDecision<null> {
-  checkAddition(registry, subject);
+  checkSubjectName(subject);
   checkWritable(registry, subject);
   return { records: [{ keytype: "CONFIG", subject, value: { ...registry.ownConfig(subject), ...changes } }], reply: null };
 }
@@ -143,7 +141,7 @@ export function deleteConfig(registry: Registry, subject: string): RegistryDecis
 }
 
 export function setMode(registry: Registry, subject: string, mode: RegistryMode, isForced: boolean): RegistryDecision<RegistryMode> {
-  if (registry.ownMode(subject) === undefined) checkAddition(registry, subject);
+  if (registry.ownMode(subject) === undefined) checkSubjectName(subject);
   const beginsImport = mode === "IMPORT" && registry.mode(subject) !== "IMPORT";
   if (beginsImport && !isForced && registry.subjectsIn(subject).some((one) => registry.versions(one).length > 0)) {
     throw notPermitted(`Cannot set the mode IMPORT, because ${nameOf(subject)} has schemas: delete them, or set force=true`);
@@ -161,10 +159,4 @@ export function deleteMode(registry: Registry, subject: string): RegistryDecisio
 function checkWritable(registry: Registry, subject: string): void {
   const mode = registry.mode(subject);
   if (mode.startsWith("READONLY")) throw notPermitted(`Cannot change ${nameOf(subject)} in the mode ${mode}: set the mode READWRITE first`);
-}
-
-function checkAddition(registry: Registry, subject: string): void {
-  checkSubjectName(subject);
-  if (registry.estimatedBytes < BYTES_MAX) return;
-  throw notPermitted(`The registry has reached its limit of ${BYTES_MAX >> 20} MiB: delete unused subjects permanently`);
 }

@@ -25,6 +25,8 @@ const CODES = {
   "outcome-unknown": 50002,
   /** Nothing was changed, and a retry may succeed. */
   "unavailable": 50301,
+  /** This node has too little memory for the registry. Another node may be able to answer. */
+  "no-memory": 50701,
 } as const;
 
 export class RegistryError extends Error {

@@ -5,11 +5,15 @@
 import { decodeRegistryRecord, isReservationKey, type RegistryRecord } from "./records.ts";
 import type { Registry } from "./registry.ts";
 
+/** A compressed batch can contain much larger records, and each node would have to parse them. */
+const RECORD_BYTES_MAX = 2 * 1024 * 1024;
+
 /** Returns a function for the records of one batch, in their order. It returns why a record is refused, or null. */
 export function foreignRecordCheck(registry: Registry): (key: Uint8Array | null, value: Uint8Array | null) => string | null {
   /** Versions that earlier records of the batch have soft-deleted, as `versionKey`. `registry` does not show this yet. */
   const softDeleted = new Set<string>();
   return (key, value) => {
+    if ((key?.length ?? 0) + (value?.length ?? 0) > RECORD_BYTES_MAX) return `it has more than ${RECORD_BYTES_MAX} bytes`;
     let record: RegistryRecord | null;
     try {
       record = decodeRegistryRecord(key, value);
@@ -27,7 +31,9 @@ export function foreignRecordCheck(registry: Registry): (key: Uint8Array | null,
     const name = versionKey(subject, record.version);
     if (stored === undefined || stored.deleted || softDeleted.has(name)) return null;
     if (record.value === null) return `it would delete ${name} for good, although that version is in use`;
-    if (record.value.id !== stored.id || record.value.schema !== stored.schema) return `it would replace ${name} with another schema or id`;
+    const isSameSchema = record.value.fingerprint === stored.fingerprint ||
+      (registry.hasText(stored) && record.value.schema === stored.schema);
+    if (record.value.id !== stored.id || !isSameSchema) return `it would replace ${name} with another schema or id`;
     if (record.value.deleted) softDeleted.add(name);
     return null;
   };

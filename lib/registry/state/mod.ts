@@ -6,3 +6,4 @@ export * from "./lookup.ts";
 export * from "./records.ts";
 export { Registry } from "./registry.ts";
 export * from "./subject_name.ts";
+export { PARTS } from "./usage.ts";

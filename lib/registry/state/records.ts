@@ -39,7 +39,11 @@ export interface SchemaVersion extends SubjectSchema {
 
 /** A null value is a tombstone. In records of settings, `subject` may also be a context, or empty for the global settings. */
 export type RegistryRecord =
-  & { readonly subject: string }
+  & {
+    readonly subject: string;
+    /** The principal whose limit the memory counts towards. It is stored in a header, which other registries ignore. */
+    readonly owner?: string | undefined;
+  }
   & (
     | { readonly keytype: "SCHEMA"; readonly version: number; readonly value: SchemaVersion | null }
     | { readonly keytype: "CONFIG"; readonly value: SubjectConfig | null }
@@ -52,8 +56,8 @@ export type RegistryRecord =
     | { readonly keytype: "NOOP"; readonly value: { readonly reservedId: number; readonly fingerprint: string } }
   );
 
-export function reservationOf({ subject, id, fingerprint }: SchemaVersion): RegistryRecord {
-  return { keytype: "NOOP", subject: `${contextOf(subject)}reserved-id-${id}`, value: { reservedId: id, fingerprint } };
+export function reservationOf({ subject, id, fingerprint }: SchemaVersion, owner: string | undefined): RegistryRecord {
+  return { keytype: "NOOP", subject: `${contextOf(subject)}reserved-id-${id}`, owner, value: { reservedId: id, fingerprint } };
 }
 
 /** Returns whether a key belongs to a record of `reservationOf`. */
@@ -104,7 +108,7 @@ export function decodeRegistryRecord(keyBytes: Uint8Array | null, valueBytes: Ui
       return value && { keytype, subject, value };
     case "NOOP":
       return isId(value?.reservedId)
-        ? { keytype, subject, value: { reservedId: value.reservedId, fingerprint: required(value, "fingerprint", isText) } }
+        ? { keytype, subject, value: { reservedId: value.reservedId, fingerprint: required(value, "fingerprint", isHash) } }
         : null;
     default:
       return null;
@@ -142,6 +146,7 @@ const utf8 = new TextDecoder();
 const parse = (bytes: Uint8Array): Fields => required({ record: JSON.parse(utf8.decode(bytes)) }, "record", isObject);
 
 const isText = (value: unknown): value is string => typeof value === "string";
+const isHash = (value: unknown): value is string => isText(value) && value.length <= 64;
 const isId = (value: unknown): value is number => typeof value === "number" && (value | 0) === value && value >= 0;
 const isObject = (value: unknown): value is Fields => typeof value === "object" && value !== null;
 const isOneOf = <T>(all: readonly T[]) => (value: unknown): value is T => all.includes(value as T);

@@ -1,31 +1,59 @@
 /** The subjects, schemas and settings of the registry, with their indexes. Only `replay` changes them. */
 import type { SchemaId, SchemaReference } from "../../formats/mod.ts";
-import {
-  type RegistryMode,
-  type RegistryRecord,
-  schemaFields,
-  type SchemaVersion,
-  type SubjectConfig,
-  type SubjectSchema,
-} from "./records.ts";
-import { contextOf, isContext, referencedName } from "./subject_name.ts";
+import { RegistryError } from "./errors.ts";
+import type { RegistryMode, RegistryRecord, SchemaVersion, SubjectConfig, SubjectSchema } from "./records.ts";
+import { contextOf, isContext, referencedName, topicOfSubject } from "./subject_name.ts";
+import { bytesOf, type Charge, MAKE_ROOM, Usage } from "./usage.ts";
 
-/** Estimated memory of a version, a setting or a reserved id, without the text of the schema. */
-const ENTRY_BYTES = 1_024;
+/** Memory of the entries in the maps for a version, a setting or a reserved id, and for each key of the index. */
+const ENTRY_BYTES = 320;
+const INDEX_KEY_BYTES = 96;
 
 export class Registry {
   readonly #subjects = new Map<string, Map<number, SchemaVersion>>();
-  /** Versions by the keys of `indexKeysOf`. */
-  readonly #index = new Map<string, Set<SchemaVersion>>();
+  /** Versions by the keys of `indexKeysOf`. Most keys have one version, and a set for it would double the memory of the registry. */
+  readonly #index = new Map<string, SchemaVersion | Set<SchemaVersion>>();
   /** Fingerprint for each id that was ever used, by `idKey`. */
   readonly #fingerprints = new Map<string, string>();
   readonly #highestIds = new Map<string, number>();
   readonly #configs = new Map<string, SubjectConfig>();
   readonly #modes = new Map<string, RegistryMode>();
-  #versionBytes = 0;
+  readonly #usage: Usage;
+  /** By `chargeKey`. */
+  readonly #charges = new Map<string, Charge>();
+  /** The versions of `withoutText`, with the memory that their texts would need. */
+  readonly #missing = new Map<SchemaVersion, number>();
+  #missingBytes = 0;
 
-  get estimatedBytes(): number {
-    return this.#versionBytes + ENTRY_BYTES * (this.#fingerprints.size + this.#configs.size + this.#modes.size);
+  /** @param shareBytes the node's memory for the registry. */
+  constructor(shareBytes: number) {
+    this.#usage = new Usage(shareBytes);
+  }
+
+  /** Whether the registry is too large for this node, although it has left out texts. */
+  get isTooLarge(): boolean {
+    return !this.#usage.fits("copy");
+  }
+
+  /** Whether texts were left out, and all of them would fit now. */
+  get canRestoreTexts(): boolean {
+    return this.#missing.size > 0 && this.#usage.fits("allTexts", this.#missingBytes);
+  }
+
+  /** Returns false if the text, metadata and rules of a version were left out. Reading them then throws a `RegistryError`. */
+  hasText(version: SchemaVersion): boolean {
+    return !this.#missing.has(version);
+  }
+
+  ownerOf({ subject, version }: SchemaVersion): string | undefined {
+    return this.#charges.get(chargeKey({ keytype: "SCHEMA", subject, version }))?.principal;
+  }
+
+  /** @throws {RegistryError} if the record adds a version or a setting for which there is no room. */
+  checkRoom(record: RegistryRecord): void {
+    const isAddition = ["SCHEMA", "CONFIG", "MODE"].includes(record.keytype) && record.value !== null &&
+      !this.#charges.has(chargeKey(record));
+    if (isAddition) this.#usage.checkAddition(chargeOf(record));
   }
 
   /** Returns the sorted names of all subjects, also of soft-deleted ones. */
@@ -102,64 +130,131 @@ export class Registry {
 
   /** Applies a record. Returns false, and changes nothing, if the record would give an id that is in use to a second schema. */
   replay(record: RegistryRecord): boolean {
-    const { subject } = record;
+    const { subject, owner } = record;
     switch (record.keytype) {
       case "SCHEMA":
-        if (record.value !== null && !this.#reserve(record.value.id, subject, record.value.fingerprint)) return false;
-        this.#set(subject, record.version, record.value);
+        if (record.value !== null && !this.#reserve(record.value.id, subject, record.value.fingerprint, owner)) return false;
+        this.#store(subject, record.version, record.value, owner);
         break;
       case "NOOP":
-        return this.#reserve(record.value.reservedId, subject, record.value.fingerprint);
+        return this.#reserve(record.value.reservedId, subject, record.value.fingerprint, owner);
       case "DELETE_SUBJECT":
         for (const one of this.versions(subject)) {
-          if (one.version <= record.value.version) this.#set(subject, one.version, { ...one, deleted: true });
+          if (one.version > record.value.version) continue;
+          const missingBytes = this.#missing.get(one);
+          this.#set(subject, one.version, missingBytes === undefined ? { ...one, deleted: true } : withoutText(one, true), missingBytes);
         }
         break;
       case "CLEAR_SUBJECT":
         for (const one of this.subjectsIn(subject).flatMap((name) => this.versions(name, true))) {
-          if (one.deleted) this.#set(one.subject, one.version, null);
+          if (one.deleted) this.#store(one.subject, one.version, null, undefined);
         }
         break;
       case "CONFIG":
         setOrDelete(this.#configs, subject, record.value);
+        this.#charge(chargeKey(record), record.value && chargeOf(record));
         break;
       case "MODE":
         setOrDelete(this.#modes, subject, record.value?.mode ?? null);
+        this.#charge(chargeKey(record), record.value && chargeOf(record));
     }
     return true;
   }
 
-  #reserve(id: number, subject: string, fingerprint: string): boolean {
+  /** Takes a text that was left out from an earlier record. Ignores all other records. */
+  restoreText(record: RegistryRecord): void {
+    if (record.keytype !== "SCHEMA") return;
+    const stored = this.version(record.subject, record.version);
+    if (stored === undefined || this.hasText(stored) || stored.fingerprint !== record.value?.fingerprint) return;
+    const { subject, version, id, guid, deleted } = stored;
+    this.#store(subject, version, { ...record.value, id, guid, deleted }, this.ownerOf(stored));
+  }
+
+  #reserve(id: number, subject: string, fingerprint: string, principal: string | undefined): boolean {
     const context = contextOf(subject);
     const key = idKey(id, context);
     if (this.#index.has(key) && this.#fingerprints.get(key) !== fingerprint) return false;
+    if (!this.#fingerprints.has(key)) this.#usage.count({ bytes: ENTRY_BYTES + 2 * bytesOf(key), topic: null, principal }, 1);
     this.#fingerprints.set(key, fingerprint);
     this.#highestIds.set(context, Math.max(id, this.highestId(context)));
     return true;
   }
 
-  #set(subject: string, version: number, next: SchemaVersion | null): void {
+  /** Stores a version, without its text if there is no room for that. */
+  #store(subject: string, version: number, value: SchemaVersion | null, owner: string | undefined): void {
+    const record = { keytype: "SCHEMA", subject, version, value, owner } as const;
+    this.#charge(chargeKey(record), null);
+    if (value === null) return this.#set(subject, version, null);
+    const whole = chargeOf(record);
+    const keepsText = this.#usage.keepsText(whole);
+    const charge = keepsText ? whole : chargeOf({ ...record, value: { ...value, schema: "", metadata: undefined, ruleSet: undefined } });
+    this.#charge(chargeKey(record), charge);
+    if (keepsText) this.#set(subject, version, value);
+    else this.#set(subject, version, withoutText(value, value.deleted), whole.bytes - charge.bytes);
+  }
+
+  #charge(key: string, next: Charge | null): void {
+    const previous = this.#charges.get(key);
+    if (previous !== undefined) this.#usage.count(previous, -1);
+    if (next !== null) this.#usage.count(next, 1);
+    setOrDelete(this.#charges, key, next);
+  }
+
+  /** @param missingBytes the memory of the text, if `next` lacks it. */
+  #set(subject: string, version: number, next: SchemaVersion | null, missingBytes?: number): void {
     const versions = this.#subjects.get(subject) ?? new Map<number, SchemaVersion>();
     const previous = versions.get(version);
-    if (previous !== undefined) this.#updateIndex(previous, "delete");
-    if (next !== null) this.#updateIndex(next, "add");
+    if (previous !== undefined) {
+      this.#updateIndex(previous, "delete");
+      this.#missingBytes -= this.#missing.get(previous) ?? 0;
+      this.#missing.delete(previous);
+    }
+    if (next !== null) {
+      this.#updateIndex(next, "add");
+      this.#missingBytes += missingBytes ?? 0;
+      setOrDelete(this.#missing, next, missingBytes ?? null);
+    }
     setOrDelete(versions, version, next);
     setOrDelete(this.#subjects, subject, versions.size === 0 ? null : versions);
   }
 
   #updateIndex(version: SchemaVersion, change: "add" | "delete"): void {
-    const keys = indexKeysOf(version);
-    this.#versionBytes += (change === "add" ? 1 : -1) * (ENTRY_BYTES + JSON.stringify([keys, schemaFields(version)]).length);
-    for (const key of keys) {
-      const versions = this.#index.get(key) ?? new Set();
+    for (const key of indexKeysOf(version)) {
+      const found = this.#index.get(key);
+      const versions = found instanceof Set ? found : new Set(found && [found]);
       versions[change](version);
-      setOrDelete(this.#index, key, versions.size === 0 ? null : versions);
+      setOrDelete(this.#index, key, versions.size > 1 ? versions : [...versions][0] ?? null);
     }
   }
 
   #indexed(key: string): readonly SchemaVersion[] {
-    return [...this.#index.get(key) ?? []];
+    const found = this.#index.get(key);
+    return found instanceof Set ? [...found] : found === undefined ? [] : [found];
   }
+}
+
+/** Returns a version that can be listed and deleted. Every use of its content fails, also a copy, so no answer or record can lack it. */
+function withoutText({ subject, version, id, guid, fingerprint, schemaType, references }: SchemaVersion, deleted: boolean): SchemaVersion {
+  return Object.defineProperties({ subject, version, id, guid, fingerprint, schemaType, references, deleted }, MISSING) as SchemaVersion;
+}
+
+const FAILS: PropertyDescriptor = {
+  enumerable: true,
+  get(this: SchemaVersion) {
+    throw new RegistryError("no-memory", `This node has no memory for the schema with id ${this.id}. ${MAKE_ROOM}`);
+  },
+};
+const MISSING = { schema: FAILS, metadata: FAILS, ruleSet: FAILS };
+
+const chargeKey = ({ keytype, subject, version = 0 }: { keytype: string; subject: string; version?: number }): string =>
+  `${keytype} ${version} ${subject}`;
+
+function chargeOf(record: RegistryRecord): Charge {
+  const { subject, owner, value } = record;
+  const keys = record.keytype === "SCHEMA" && record.value !== null ? indexKeysOf(record.value) : [];
+  const contents = Object.values(value ?? {});
+  const bytes = ENTRY_BYTES + keys.length * INDEX_KEY_BYTES + bytesOf([subject, subject, owner, keys, contents]);
+  return { bytes, topic: topicOfSubject(subject), principal: owner };
 }
 
 const idKey = (id: SchemaId, context: string): string => typeof id === "number" ? `id ${id} ${context}` : `guid ${id}`;

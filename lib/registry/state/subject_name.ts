@@ -6,6 +6,9 @@ const LENGTH_MAX = 1_000;
 /** Returns the prefix of a subject's context. It is empty for the default context. */
 export const contextOf = (subject: string): string => /^:\.[^:]*:/.exec(subject)?.[0] ?? "";
 
+/** Returns the topic whose ACLs and memory limit apply to a subject. */
+export const topicOfSubject = (subject: string): string => subject.slice(contextOf(subject).length).replace(/(?<=.)-(?:key|value)$/, "");
+
 /** Returns a name as the registry stores it: without `:.:`, the prefix of the default context. */
 export const storedName = (subject: string): string => subject.replace(/^(?::\.:)+/, "");
 

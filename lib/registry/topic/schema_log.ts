@@ -4,7 +4,14 @@
  */
 import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, stopIfBroken } from "../../io/mod.ts";
 import { decodeBatch, type DecodedRecord, encodeBatch, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
-import { decodeRegistryRecord, encodeRegistryRecord, Registry, type RegistryDecision, RegistryError } from "../state/mod.ts";
+import {
+  decodeRegistryRecord,
+  encodeRegistryRecord,
+  Registry,
+  type RegistryDecision,
+  RegistryError,
+  type RegistryRecord,
+} from "../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { SerialQueue } from "./serial_queue.ts";
 
@@ -30,21 +37,31 @@ interface Copy extends Position {
   offset: number;
 }
 
+interface Skipped {
+  readonly offset: number;
+  readonly cause: string;
+}
+
 /** Time limit of each request to the leader. */
 const REQUEST_MS = 5_000;
 /** Age at which a copy in use is updated in the background. It counts as recent for twice as long. */
 const REFRESH_MS = 1_000;
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 const RECORDS_PER_TURN = 500;
+/** Time before a node tries again to read a registry that was too large. Compaction may have made it smaller. */
+const TOO_LARGE_RETRY_MS = 60_000;
+/** The header for `RegistryRecord.owner`. */
+const OWNER_HEADER = "barnabas.owner";
 
 const log = logOf("broker");
-const emptyCopy = (generation = "", offset = 0): Copy => ({ registry: new Registry(), generation, offset });
 
 export class SchemaLog {
   readonly #io: Io;
   readonly #topic: SchemaTopic;
   readonly #changes: SerialQueue;
-  #copy = emptyCopy();
+  readonly #shareBytes: number;
+  #copy: Copy;
+  #tooLargeAt = -Infinity;
   /** The update in progress. Resolves with its error, or null. */
   #running: Promise<unknown> | null = null;
   /** The update that starts after `#running`. A request cannot use an update that began before its arrival. */
@@ -52,7 +69,10 @@ export class SchemaLog {
   /** Monotonic time at which an update last ended, or a caller stopped waiting for one. */
   #triedAt = -Infinity;
 
-  constructor(io: Io, topic: SchemaTopic) {
+  /** @param shareBytes the node's memory for the registry. */
+  constructor(io: Io, topic: SchemaTopic, shareBytes: number) {
+    this.#shareBytes = shareBytes;
+    this.#copy = this.#emptyCopy();
     this.#io = io;
     this.#topic = topic;
     this.#changes = new SerialQueue(io);
@@ -94,16 +114,25 @@ export class SchemaLog {
 
   /**
    * Decides on a change and stores it. The records directly follow those that `decide` has seen, so two decisions cannot assign the same id.
+   * @param principal owns the records that do not name an owner.
    * @throws {RegistryError} also if this node does not lead `_schemas`.
    */
-  change<T>(deadline: Deadline, decide: (registry: Registry) => RegistryDecision<T> | Promise<RegistryDecision<T>>): Promise<T> {
+  change<T>(
+    deadline: Deadline,
+    principal: string,
+    decide: (registry: Registry) => RegistryDecision<T> | Promise<RegistryDecision<T>>,
+  ): Promise<T> {
     return this.#changes.run(deadline, async () => {
       await this.current(deadline);
       const { registry, generation, offset } = this.#copy;
       const { records, reply } = await decide(registry);
       if (records.length === 0) return reply;
       const timestamp = Math.floor(this.#io.clock.wall());
-      const batch = encodeBatch({ records: records.map((record) => ({ ...encodeRegistryRecord(record), timestamp })) });
+      const owned = records.map((record) => ({ owner: principal, ...record }));
+      for (const record of owned) registry.checkRoom(record);
+      const batch = encodeBatch({
+        records: owned.map((record) => ({ ...encodeRegistryRecord(record), headers: headersOf(record), timestamp })),
+      });
       await this.#topic.append({ generation, offset }, batch, deadline);
       this.expire();
       return reply;
@@ -131,14 +160,22 @@ export class SchemaLog {
     return this.#running = this.#readToEnd().then(() => ended(null), ended);
   }
 
+  #emptyCopy(generation = "", offset = 0): Copy {
+    return { registry: new Registry(this.#shareBytes), generation, offset };
+  }
+
   async #readToEnd(): Promise<void> {
     for (let copy: Copy | null = this.#copy;;) {
       const end = await this.#topic.end(this.#requestDeadline());
-      if (end === null) return void (this.#copy = emptyCopy());
+      if (end === null) return void (this.#copy = this.#emptyCopy());
+      if (this.#io.clock.mono() < this.#tooLargeAt + TOO_LARGE_RETRY_MS) throw tooLarge();
       if (copy === null || copy.generation !== end.generation || copy.offset > end.offset) {
-        copy = emptyCopy(end.generation, await this.#topic.startOffset(this.#requestDeadline()));
+        copy = this.#emptyCopy(end.generation, await this.#topic.startOffset(this.#requestDeadline()));
       }
-      if (await this.#readTo(copy, end.offset)) return void (this.#copy = copy);
+      if (await this.#readTo(copy, end.offset)) {
+        this.#copy = copy;
+        return await this.#restoreTexts(copy);
+      }
       // A removed record may have a successor after `end`. It may also be a tombstone for something that the copy in use has.
       if (copy === this.#copy) copy = null;
     }
@@ -160,22 +197,73 @@ export class SchemaLog {
     return isComplete;
   }
 
+  /** Reads the topic again if deletions have made room for the texts that the copy has left out. */
+  async #restoreTexts({ registry, offset: endOffset }: Copy): Promise<void> {
+    if (!registry.canRestoreTexts) return;
+    for (let offset = await this.#topic.startOffset(this.#requestDeadline()); offset < endOffset && registry.canRestoreTexts;) {
+      for (const { bytes, nextOffset } of await this.#topic.read(offset, this.#requestDeadline())) {
+        // The first read has reported the invalid records.
+        await this.#forEachValid(bytes ? decodeBatch(bytes, 0, DECOMPRESSED_BYTES_MAX) : [], (record) => registry.restoreText(record));
+        offset = nextOffset;
+      }
+      await nextTurn(this.#io);
+    }
+  }
+
   #requestDeadline(): Deadline {
     return this.#io.deadlines.in("schemas.read", REQUEST_MS);
   }
 
   async #replay({ registry }: Copy, records: readonly DecodedRecord[]): Promise<void> {
-    const skipped: { readonly offset: number; readonly cause: string }[] = [];
-    for (const [at, { key, value, offset }] of records.entries()) {
-      if (at > 0 && at % RECORDS_PER_TURN === 0) await nextTurn(this.#io);
-      try {
-        const record = decodeRegistryRecord(key, value);
-        if (record !== null && !registry.replay(record)) skipped.push({ offset, cause: "its id belongs to another schema" });
-      } catch (error) {
-        skipped.push({ offset, cause: String(error) });
-      }
-    }
+    const conflicts: Skipped[] = [];
+    const invalid = await this.#forEachValid(records, (record, offset) => {
+      if (!registry.replay(this.#sharingText(record))) conflicts.push({ offset, cause: "its id belongs to another schema" });
+      if (!registry.isTooLarge) return;
+      this.#copy = this.#emptyCopy();
+      this.#tooLargeAt = this.#io.clock.mono();
+      log("warn", tooLarge().message);
+      throw tooLarge();
+    });
+    const skipped = [...invalid, ...conflicts];
     if (skipped.length === 0) return;
     log("warn", `Skipped invalid records that another program has written to "${SCHEMAS_TOPIC}"`, { count: skipped.length, ...skipped[0] });
   }
+
+  /** Decodes records in short turns. Returns those that are malformed. */
+  async #forEachValid(
+    records: readonly DecodedRecord[],
+    use: (record: RegistryRecord, offset: number) => void,
+  ): Promise<readonly Skipped[]> {
+    const invalid: Skipped[] = [];
+    for (const [at, { key, value, headers, offset }] of records.entries()) {
+      if (at > 0 && at % RECORDS_PER_TURN === 0) await nextTurn(this.#io);
+      let record: RegistryRecord | null = null;
+      try {
+        record = decodeRegistryRecord(key, value);
+      } catch (error) {
+        invalid.push({ offset, cause: String(error) });
+      }
+      const owner = headers.find(({ key }) => key === OWNER_HEADER)?.value;
+      if (record !== null) use({ ...record, owner: owner ? utf8.decode(owner) : undefined }, offset);
+    }
+    return invalid;
+  }
+
+  /** Takes the text of a version from the copy in use, so that the texts are not in memory twice while a new copy is read. */
+  #sharingText(record: RegistryRecord): RegistryRecord {
+    if (record.keytype !== "SCHEMA" || record.value === null) return record;
+    const { registry } = this.#copy;
+    const known = registry.version(record.subject, record.version);
+    if (known?.fingerprint !== record.value.fingerprint || !registry.hasText(known)) return record;
+    return { ...record, value: { ...record.value, schema: known.schema, metadata: known.metadata, ruleSet: known.ruleSet } };
+  }
 }
+
+const utf8 = new TextDecoder();
+const headersOf = ({ owner }: RegistryRecord) => owner === undefined ? [] : [{ key: OWNER_HEADER, value: Buffer.from(owner) }];
+
+const tooLarge = () =>
+  new RegistryError(
+    "no-memory",
+    `"${SCHEMAS_TOPIC}" has too many subjects and ids for the memory of this node: raise "memory.limit.bytes"`,
+  );

@@ -1,26 +1,65 @@
-/** Parses and compares schemas in short steps, so that many or hostile schemas cannot block the node (decision 31). */
-import { type Deadline, type Io, nextTurn } from "../../io/mod.ts";
-import { InvalidSchema, loadFormat, type ParsedSchema, type SchemaSource, sourceOf } from "../../formats/mod.ts";
-import type { Registry, SchemaVersion, SubjectSchema } from "../state/mod.ts";
-import { SerialQueue } from "./serial_queue.ts";
+/**
+ * Parses and compares schemas in short steps, so that many or hostile schemas cannot block the node (decision 31). A parsed schema needs
+ * up to 12 MB, so requests that wait do not hold one (decision 75).
+ */
+import { type Deadline, type Io, MemoryPool, nextTurn } from "../../io/mod.ts";
+import {
+  fingerprintOf,
+  InvalidSchema,
+  loadFormat,
+  type ParsedSchema,
+  type ParseSchema,
+  type SchemaSource,
+  sourceOf,
+} from "../../formats/mod.ts";
+import { PARTS, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
+import { busy, SerialQueue } from "./serial_queue.ts";
 
-/** Maximum length of the texts of all cached schemas. A full cache is emptied. */
-const CACHED_LENGTH_MAX = 4 * 1024 * 1024;
-const CACHE_ENTRY_LENGTH = 1_024;
+/** Measured memory of parsed schemas: for each character, and once. A Protobuf schema can import the standard files. */
+const PARSED_BYTES = {
+  AVRO: { character: 32, base: 16 * 1024 },
+  JSON: { character: 48, base: 16 * 1024 },
+  PROTOBUF: { character: 180, base: 256 * 1024 },
+} as const;
 /** After a longer step, the rest of the node gets as much time before the next step. */
 const SHORT_STEP_MS = 5;
+
+interface Cached {
+  /** Null after the eviction. */
+  result: ParsedSchema | InvalidSchema | null;
+  readonly bytes: number;
+}
 
 export class SchemaParser {
   readonly #io: Io;
   readonly #steps: SerialQueue;
-  readonly #parsed = new Map<SchemaVersion, ParsedSchema>();
-  #cachedLength = 0;
-  readonly #texts = { canonical: new WeakMap<SchemaVersion, string>(), normalized: new WeakMap<SchemaVersion, string>() };
+  /** Has room for two requests, and so for one of each principal. */
+  readonly #turns: MemoryPool;
+  readonly #parsed = new WeakMap<SchemaVersion, Cached>();
+  /** The entries of `#parsed` that have a result, least recently used first. */
+  readonly #cached = new Set<Cached>();
+  readonly #cachedBytesMax: number;
+  #cachedBytes = 0;
+  readonly #hashes = { canonical: new WeakMap<SchemaVersion, string>(), normalized: new WeakMap<SchemaVersion, string>() };
   #restUntil = -Infinity;
 
-  constructor(io: Io) {
+  /** @param shareBytes the node's memory for the registry. */
+  constructor(io: Io, shareBytes: number) {
     this.#io = io;
     this.#steps = new SerialQueue(io);
+    this.#turns = new MemoryPool(2, io.deadlines);
+    this.#cachedBytesMax = shareBytes * PARTS.parsed;
+  }
+
+  /** Runs a request that may call `parse`, after the earlier ones of its principal. @throws {RegistryError} after the deadline. */
+  async inTurn<T>(principal: string, deadline: Deadline, request: () => T): Promise<Awaited<T>> {
+    const turn = await this.#turns.take(principal, 1, deadline);
+    if (turn === null) throw busy();
+    try {
+      return await request();
+    } finally {
+      turn.release();
+    }
   }
 
   /** Runs `work` in a turn of the event loop that has no other step. @throws {RegistryError} after the deadline. */
@@ -38,47 +77,68 @@ export class SchemaParser {
     });
   }
 
-  /** Parses the schema of a request. @throws {InvalidSchema} @throws {RegistryError} */
+  /** Parses the schema of a request that runs in `inTurn`. @throws {InvalidSchema} @throws {RegistryError} */
   async parse(registry: Registry, schema: SubjectSchema, deadline: Deadline): Promise<ParsedSchema> {
-    return await this.#parse(sourceIn(registry, schema), deadline);
+    const parse = await loadFormat(schema.schemaType);
+    return await this.step(deadline, () => parse(sourceIn(registry, schema)));
   }
 
-  /** Parses a stored version, or returns it from the cache. @throws {InvalidSchema} if it comes from a registry with other limits. */
-  async parsed(registry: Registry, version: SchemaVersion, deadline: Deadline): Promise<ParsedSchema> {
-    const cached = this.#parsed.get(version);
-    if (cached !== undefined) return cached;
+  /**
+   * Runs `work` as a step, with a stored version. `work` must not keep the parsed schema.
+   * @throws {InvalidSchema} if the version comes from a registry with other limits. @throws {RegistryError}
+   */
+  async use<T>(registry: Registry, version: SchemaVersion, deadline: Deadline, work: (parsed: ParsedSchema) => T): Promise<T> {
+    const parse = await loadFormat(version.schemaType);
+    return await this.step(deadline, () => work(this.cached(version) ?? this.#parseAndCache(parse, registry, version)));
+  }
+
+  /** Returns a stored version if it is in the cache. The caller must not keep it. @throws {InvalidSchema} */
+  cached(version: SchemaVersion): ParsedSchema | null {
+    const entry = this.#parsed.get(version);
+    if (!entry?.result) return null;
+    this.#cached.delete(entry);
+    this.#cached.add(entry);
+    if (entry.result instanceof InvalidSchema) throw entry.result;
+    return entry.result;
+  }
+
+  /** Returns `hashOf` the text that a version would get if it were registered now. Another registry may have stored it in another layout. */
+  async hashOfText(registry: Registry, version: SchemaVersion, form: "canonical" | "normalized", deadline: Deadline): Promise<string> {
+    const hash = this.#hashes[form].get(version) ??
+      await this.use(registry, version, deadline, (parsed) => hashOf(form === "canonical" ? parsed.canonical : parsed.normalized()))
+        .catch((error) => {
+          if (error instanceof InvalidSchema) return null;
+          throw error;
+        });
+    if (hash !== null) this.#hashes[form].set(version, hash);
+    return hash ?? hashOf(version.schema);
+  }
+
+  #parseAndCache(parse: ParseSchema, registry: Registry, version: SchemaVersion): ParsedSchema {
     const source = sourceIn(registry, version);
-    const parsed = await this.#parse(source, deadline);
-    if (this.#cachedLength > CACHED_LENGTH_MAX) {
-      this.#parsed.clear();
-      this.#cachedLength = 0;
+    const { character, base } = PARSED_BYTES[source.type];
+    const bytes = [source.text, ...source.references.values()].reduce((sum, { length }) => sum + length * character, base);
+    // A schema that is larger than the cache stays as its only entry.
+    for (const oldest of this.#cached) {
+      if (this.#cachedBytes + bytes <= this.#cachedBytesMax) break;
+      this.#cached.delete(oldest);
+      this.#cachedBytes -= oldest.bytes;
+      oldest.result = null;
     }
-    for (const text of [source.text, ...source.references.values()]) this.#cachedLength += CACHE_ENTRY_LENGTH + text.length;
-    this.#parsed.set(version, parsed);
-    return parsed;
-  }
-
-  /** Returns the text that a version would get if it were registered now. Another registry may have stored it in another layout. */
-  async textOf(registry: Registry, version: SchemaVersion, form: "canonical" | "normalized", deadline: Deadline): Promise<string> {
-    const cached = this.#texts[form].get(version);
-    if (cached !== undefined) return cached;
+    const entry: Cached = { result: null, bytes };
     try {
-      const parsed = await this.parsed(registry, version, deadline);
-      const text = form === "canonical" ? parsed.canonical : await this.step(deadline, () => parsed.normalized());
-      // Equal texts share their memory.
-      this.#texts[form].set(version, text === version.schema ? version.schema : text);
-      return text;
+      entry.result = parse(source);
     } catch (error) {
-      if (error instanceof InvalidSchema) return version.schema;
-      throw error;
+      if (!(error instanceof InvalidSchema)) throw error;
+      entry.result = error;
     }
-  }
-
-  async #parse(source: SchemaSource, deadline: Deadline): Promise<ParsedSchema> {
-    const parse = await loadFormat(source.type);
-    return await this.step(deadline, () => parse(source));
+    this.#parsed.set(version, entry);
+    this.#cachedBytes += bytes;
+    return this.cached(version)!;
   }
 }
+
+export const hashOf = (schema: string): string => fingerprintOf({ schemaType: "AVRO", schema, references: [] });
 
 /** @throws {InvalidSchema} */
 export const sourceIn = (registry: Registry, schema: SubjectSchema): SchemaSource =>

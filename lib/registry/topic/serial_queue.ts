@@ -32,4 +32,4 @@ export class SerialQueue {
   }
 }
 
-const busy = () => new RegistryError("unavailable", "The schema registry has too much work: retry in a moment");
+export const busy = (): RegistryError => new RegistryError("unavailable", "The schema registry has too much work: retry in a moment");

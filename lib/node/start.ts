@@ -47,7 +47,9 @@ import {
   checkConfigs,
   type ClusterAddresses,
   clusterIdOf,
+  hostNamesOf,
   httpListenersOf,
+  httpNeedsLogin,
   isHttpRestricted,
   isWildcard,
   type Listener,
@@ -330,7 +332,13 @@ async function openHttpListeners({ io, config, settings, meter, attempt, tls }: 
     if (text === undefined) return null;
     const parsed = parseAddress(text);
     if (!parsed.ok) throw new SettingsRefused(`Invalid "${name}": ${parsed.message}`);
-    const security = { tls: tls.of(ADMIN_LISTENER), isRestricted: isHttpRestricted(config), origins: settings.adminOrigins };
+    const security = {
+      tls: tls.of(ADMIN_LISTENER),
+      isRestricted: isHttpRestricted(config),
+      needsLogin: httpNeedsLogin(config),
+      origins: settings.adminOrigins,
+      hosts: hostNamesOf(settings),
+    };
     const server = await listen(io, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, attempt.deadline, security);
     attempt.onFailure(() => server.close());
     return server;
@@ -479,7 +487,7 @@ function createBroker(
   http: Pick<NodeParts, "admin" | "registry">,
 ) {
   const { io, nodeId, settings, config } = context;
-  const schemas = new SchemaLog(io, schemaTopic(() => services));
+  const schemas = new SchemaLog(io, schemaTopic(() => services), context.memory.shareOf("registry"));
   const services: RegistryServices = {
     io,
     nodeId,
@@ -504,7 +512,7 @@ function createBroker(
     faults: context.faults ?? (settings.adminFaultsEnable ? new FaultSet() : undefined),
     recordCheck: new SchemaCheck(io, settings, schemas),
     schemas,
-    schemaParser: new SchemaParser(io),
+    schemaParser: new SchemaParser(io, context.memory.shareOf("registry")),
     execute: (...request) => execute(...request),
   };
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);

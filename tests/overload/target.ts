@@ -25,15 +25,23 @@ export type Caller = (target: Target, stop: AbortSignal) => Promise<void>;
 
 const RETRY_MS = 50;
 
+/** Number of failed steps by their error, for the report of a test. */
+export const failures = new Map<string, number>();
+
 /** Repeats a step until `stop` is aborted. A failure, such as a closed connection, only causes a short pause. */
 export async function repeat(stop: AbortSignal, step: (round: number) => Promise<unknown>): Promise<void> {
-  for (let round = 0; !stop.aborted; round++) await step(round).catch(() => Bun.sleep(RETRY_MS));
+  for (let round = 0; !stop.aborted; round++) {
+    await step(round).catch((error) => {
+      failures.set(String(error), (failures.get(String(error)) ?? 0) + 1);
+      return Bun.sleep(RETRY_MS);
+    });
+  }
 }
 
 /** Returns the options for a Kafka client. */
 export const clientOptions = ({ nodes, ca }: Target, login: Login) => ({
   bootstrapServers: nodes.map(({ kafka }) => `${kafka.host}:${kafka.port}`).join(","),
-  tls: { ca },
+  ssl: { ca },
   sasl: { mechanism: "SCRAM-SHA-256", ...login } as const,
 });
 

@@ -12,17 +12,11 @@ const quoted = (path: string) => JSON.stringify(join(root, path));
 
 /** Dependencies that are copied into the package, with the reason. */
 export const COPIED_PACKAGES: Readonly<Record<string, string>> = {
-  "@hono/node-server": "needs real timers",
   "avsc": "requires built-in modules, which fails in a bundle of ES modules",
   "node-forge": "requires built-in modules, which fails in a bundle of ES modules",
   "prom-client": "requires built-in modules, which fails in a bundle of ES modules",
   "re2js": "is loaded with a `require` that bundlers do not see",
 };
-
-const REAL_TIMERS = `import { realTimers } from ${quoted("lib/io/real/clock.ts")};
-const setTimeout = (fire, delayMs = 0) => realTimers.after(delayMs, fire, delayMs === 0);
-const clearTimeout = (timer) => timer?.cancel();
-const queueMicrotask = (fire) => void Promise.resolve().then(fire);`;
 
 const INSTANCE_OF = new RegExp(`\\binstanceof (${Object.keys(ANY_REALM).join("|")})\\b`, "g");
 
@@ -61,10 +55,6 @@ async function adaptedSources(): Promise<BunPlugin> {
     setup(build) {
       // Outside of this project, `@std/cli/parse-args` is `deno-std/cli/parse_args.js`.
       build.onResolve({ filter: /^@std\// }, ({ path }) => ({ path: paths[path]!.replace(/^npm:(deno-std)@[^/]+/, "$1"), external: true }));
-      build.onLoad({ filter: /\/@hono\/node-server\/dist\/index\.mjs$/ }, async ({ path }) => ({
-        loader: "js",
-        contents: `${REAL_TIMERS}\n${await readFile(path, "utf8")}`,
-      }));
       build.onLoad({ filter: /\.ts$/ }, async ({ path }) => ({ loader: "ts", contents: adapted(path, await readFile(path, "utf8")) }));
     },
   };

@@ -3,7 +3,7 @@
  * recovering node is not mistaken for a dead one. The other routes are loaded once the node is ready.
  */
 import { ANONYMOUS, type ListenerTls, NO_ADDRESS, PeerLog, unmappedSubject } from "../broker/mod.ts";
-import type { Address, Deadline, Io, TlsServer } from "../io/mod.ts";
+import type { Address, Deadline, HttpLimits, Io, TlsServer } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
 import { registryErrorResponse, type RegistryServices } from "../registry/mod.ts";
 import type { AdminDependencies } from "./context.ts";
@@ -26,8 +26,13 @@ export { History, type ProcessMeter };
 const CONNECTIONS_MAX = 1_000;
 /** Maximum share of the file descriptors for HTTP connections. A node that cannot open a file must stop (HAZARDS X1). */
 const SOCKET_SHARE = 0.04;
+/** Typical memory of a connection with TLS and a request in progress. */
+const CONNECTION_BYTES = 32 * 1024;
 
-const connectionsMax = ({ net }: Io): number => Math.min(CONNECTIONS_MAX, Math.ceil((net.socketsMax ?? Infinity) * SOCKET_SHARE));
+function limitsOf({ net }: Io, memoryBytes: number): HttpLimits {
+  const connectionsMax = Math.ceil(Math.min(CONNECTIONS_MAX, (net.socketsMax ?? Infinity) * SOCKET_SHARE, memoryBytes / CONNECTION_BYTES));
+  return { connectionsMax, bufferedBytesMax: memoryBytes };
+}
 
 /** Returns the handler for the HTTP requests that other nodes forward to this one. It also works if this node has no HTTP listener. */
 export const forwardedHttpHandler = (history: History, logs: AdminDependencies["logs"]) =>
@@ -53,6 +58,8 @@ export interface AdminSecurity {
   readonly isRestricted: boolean;
   /** The setting `admin.origins`. */
   readonly origins?: readonly string[];
+  /** The share `httpConnections` of the node's memory. Default: no limit. */
+  readonly memoryBytes?: number;
 }
 
 /**
@@ -119,7 +126,7 @@ async function listen(
   io: Io,
   address: Address,
   deadline: Deadline,
-  { tls, isRestricted }: AdminSecurity,
+  { tls, memoryBytes = Infinity }: AdminSecurity,
   answer: (request: Request, env: RequestEnv) => Promise<Response>,
 ): Promise<Omit<AdminNode, "serve">> {
   const requests = new RequestsInProgress(io);
@@ -134,8 +141,7 @@ async function listen(
     },
     deadline,
     tls && loggingFailures(tls.server, new PeerLog(io.clock)),
-    // On an open node, a stranger can do more harm anyway.
-    isRestricted || tls !== undefined ? connectionsMax(io) : Infinity,
+    limitsOf(io, memoryBytes),
   );
   return {
     address: listener.address,

@@ -125,6 +125,8 @@ export interface Socket {
   readonly local: Address;
   /** Set when the TLS handshake is complete, which is before the first `onData`. Absent without TLS. */
   readonly tls?: TlsSession;
+  /** Unsent and undelivered bytes in the memory of this process. Absent if only the kernel has buffers. */
+  readonly bufferedBytes?: number;
   /**
    * Sends bytes. Returns how many bytes the socket has accepted, or -1 if the connection is closed. The caller must write the remaining
    * bytes again after `onDrain`.
@@ -171,16 +173,21 @@ export interface Net {
   listen(address: Address, accept: (socket: Socket) => SocketHandler, deadline: Deadline, tls?: TlsServer): Promise<Listener>;
   /** With TLS, `open` is called after the handshake. @throws {IoFailed} with code `ETLS` and the reason if the handshake fails. */
   dial(address: Address, open: (socket: Socket) => SocketHandler, deadline: Deadline, tls?: TlsClient): Promise<Socket>;
-  /**
-   * Serves HTTP/1.1 for the admin API. `serve` is a Fetch API handler.
-   * @param connectionsMax above it, the client address with the most connections loses its oldest one. Default: no limit.
-   */
-  listenHttp(address: Address, serve: HttpHandler, deadline: Deadline, tls?: TlsServer, connectionsMax?: number): Promise<Listener>;
+  /** Serves HTTP/1.1 for the admin API. `serve` is a Fetch API handler. */
+  listenHttp(address: Address, serve: HttpHandler, deadline: Deadline, tls?: TlsServer, limits?: HttpLimits): Promise<Listener>;
   /**
    * Sends an HTTP request, or reads a `file:` URL, and resolves when the whole response has arrived. Follows no redirects.
    * @throws {IoFailed} also if the response is larger than 1 MiB.
    */
   fetch(request: Request, deadline: Deadline): Promise<Response>;
+}
+
+/** Above a limit, the client address that uses most loses the connection that has made no progress for the longest time. */
+export interface HttpLimits {
+  /** Includes connections whose TLS handshake is unfinished. */
+  readonly connectionsMax: number;
+  /** For received bytes that no handler has read yet, and for responses that their clients have not read yet. */
+  readonly bufferedBytesMax: number;
 }
 
 export type HttpHandler = (request: Request, remote: Address | null, tls?: TlsSession) => Response | Promise<Response>;

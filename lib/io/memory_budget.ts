@@ -15,6 +15,8 @@ const SHARES = {
   responses: { fraction: 3 / 32, bytesMax: 96 * MIB },
   /** Messages of Kafka connections that have not logged in. */
   logins: { fraction: 1 / 128, bytesMax: 4 * MIB },
+  /** For each HTTP listener: unread requests and responses. The connections themselves may use the same amount again. */
+  httpConnections: { fraction: 1 / 32, bytesMax: 128 * MIB },
   /** Bodies of HTTP requests, and the values that are parsed from them. */
   httpBodies: { fraction: 3 / 64, bytesMax: 128 * MIB },
   /** Records that HTTP requests read, search or tail. */

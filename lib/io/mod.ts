@@ -32,6 +32,7 @@ export type {
   Disk,
   DiskFile,
   HttpHandler,
+  HttpLimits,
   Io,
   Listener,
   Net,

@@ -327,14 +327,15 @@ async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<St
   return { ...context, nodeId, seat: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
 }
 
-async function openHttpListeners({ io, config, settings, meter, attempt, tls }: EarlyContext, facts: FactCollector) {
+async function openHttpListeners({ io, config, settings, meter, attempt, tls, memory }: EarlyContext, facts: FactCollector) {
   const open = async (name: "admin.listener" | "schema.registry.listener", listen: typeof openRegistry): Promise<AdminNode | null> => {
     const text = httpListenersOf(settings).get(name);
     if (text === undefined) return null;
     const parsed = parseAddress(text);
     if (!parsed.ok) throw new SettingsRefused(`Invalid "${name}": ${parsed.message}`);
     const security = { tls: tls.of(ADMIN_LISTENER), isRestricted: isHttpRestricted(config), origins: settings.adminOrigins };
-    const server = await listen(io, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, attempt.deadline, security);
+    const address = { host: parsed.value.host || "0.0.0.0", port: parsed.value.port };
+    const server = await listen(io, address, attempt.deadline, { ...security, memoryBytes: memory.shareOf("httpConnections") });
     attempt.onFailure(() => server.close());
     return server;
   };

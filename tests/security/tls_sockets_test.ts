@@ -312,7 +312,10 @@ test("mutated handshakes are closed, and the listener keeps working", async () =
 
 test.each(["HTTP", "HTTPS"])("listenHttp() closes the oldest connection above its limit: %s", async (protocol) => {
   const [server, client] = protocol === "HTTP" ? [] : [{ credentials: ca.credentials("s"), clientAuth: "none" } as const, anonymous];
-  const listener = await io.net.listenHttp(LOOPBACK, () => new Response("done."), soon(), server, 2);
+  const listener = await io.net.listenHttp(LOOPBACK, () => new Response("done."), soon(), server, {
+    connectionsMax: 2,
+    bufferedBytesMax: 1e6,
+  });
   atEnd(() => listener.close());
   const isAnswered = (end: End) => {
     const before = end.text.split("done.").length;
@@ -328,13 +331,15 @@ test.each(["HTTP", "HTTPS"])("listenHttp() closes the oldest connection above it
   for (const end of ends.slice(3)) expect(await isAnswered(end)).toBe(true);
 });
 
-test("listenHttp() closes a connection that pipelines many requests, and starts only a few of them", async () => {
+test("listenHttp() closes a connection that pipelines requests with an unknown expectation, and starts none of them", async () => {
   let started = 0;
   const serve = () => new Promise<Response>(() => started++);
   const listener = await io.net.listenHttp(LOOPBACK, serve, soon(), { credentials: ca.credentials("s"), clientAuth: "none" });
   atEnd(() => listener.close());
-  expect(await isServed(listener.address, anonymous, "GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(200))).toBe(false);
-  expect(started).toBeLessThanOrEqual(4);
+  const end = await dial(listener.address, anonymous);
+  end.socket.write(Buffer.from("GET / HTTP/1.1\r\nHost: a\r\nExpect: x\r\n\r\n".repeat(2_000)));
+  await end.closed;
+  expect([end.text.match(/HTTP\/1.1 \d+/g), started]).toEqual([["HTTP/1.1 417"], 0]);
 });
 
 test("listenHttp() passes the session, follows new credentials, reports failures and closes idle connections", async () => {

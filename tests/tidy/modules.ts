@@ -60,7 +60,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
     packages: {
       "node:*": "the machine",
       "bun:*": "the machine",
-      "@hono/node-server": "HTTP in Node.js and Deno",
       "node-forge": "decrypts PKCS#12 stores and PKCS#8 keys, and encodes certificates",
       "core-js/*": "functions that Node.js lacks",
     },

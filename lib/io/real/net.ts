@@ -7,10 +7,11 @@ import type { Deadline, Deadlines } from "../deadline.ts";
 import { DeadlineExceeded } from "../errors.ts";
 import type { Address, Net } from "../io.ts";
 import type { TlsClient, TlsServer } from "../tls/types.ts";
+import { realClock, realTimers } from "./clock.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import { defaultGateways } from "./gateways.ts";
 import { HostNames } from "./host_names.ts";
-import { listenHttp } from "./http.ts";
+import { HttpServer } from "./http.ts";
 import { openFilesLimit } from "./proc.ts";
 import { isBun } from "./runtime.ts";
 import { type Accept, failed, isIpAddress } from "./tcp.ts";
@@ -29,6 +30,10 @@ export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null)
     abandoned.throwIfAborted();
     return await node.dialTls(address, open, (net) => connectTls(net, address.host, tls), abandoned);
   };
+  const listen: Net["listen"] = async (address, accept, deadline, tls) => {
+    await checkHost(address, deadline, deadlines);
+    return await (tls === undefined ? tcp.listen(address, accept) : node.listen(address, accept, await acceptorOf(tls)));
+  };
   return {
     socketsMax: openFilesLimit() ?? Infinity,
     get gateways() {
@@ -40,10 +45,7 @@ export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null)
       check: async (server) => void await acceptorOf(server),
     },
 
-    async listen(address, accept, deadline, tls) {
-      await checkHost(address, deadline, deadlines);
-      return await (tls === undefined ? tcp.listen(address, accept) : node.listen(address, accept, await acceptorOf(tls)));
-    },
+    listen,
 
     dial(address, open, deadline, tls) {
       const abandon = new AbortController();
@@ -57,10 +59,16 @@ export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null)
 
     fetch: async (request, deadline) => (await import("./fetch.ts")).fetchWhole(request, deadline, deadlines),
 
-    async listenHttp(address, serve, deadline, tls, connectionsMax = Infinity) {
-      await checkHost(address, deadline, deadlines);
-      if (tls === undefined) return await listenHttp(address, serve, connectionsMax);
-      return await (await import("./http_node.ts")).listenWithNode(address, serve, connectionsMax, await acceptorOf(tls), tls.onFailure);
+    async listenHttp(address, serve, deadline, tls, limits = { connectionsMax: Infinity, bufferedBytesMax: Infinity }) {
+      const server = new HttpServer({ clock: realClock, timers: realTimers }, serve, limits, tls?.onFailure);
+      const listener = await listen(address, (socket) => server.accept(socket), deadline, tls);
+      return {
+        address: listener.address,
+        close() {
+          listener.close();
+          server.close();
+        },
+      };
     },
   };
 }

@@ -113,6 +113,7 @@ class NodeSocket implements Socket {
   declare tls?: TlsSession;
   /** The TCP socket, and after a handshake the TLS socket. */
   #net: Duplex;
+  readonly #tcp: NetSocket;
   #secured: Secured | null = null;
   #isInHandshake: boolean;
   readonly #relief: MemoryRelief | null;
@@ -138,7 +139,7 @@ class NodeSocket implements Socket {
     state?: Secured | "handshake",
   ) {
     this.id = id;
-    this.#net = net;
+    this.#net = this.#tcp = net;
     this.#buffers = buffers;
     this.#relief = relief;
     this.#isInHandshake = state === "handshake";
@@ -182,6 +183,11 @@ class NodeSocket implements Socket {
     });
     this.#net.on("end", () => this.#onPeerEnd());
     this.#net.on("close", () => this.#closed());
+  }
+
+  get bufferedBytes(): number {
+    const encryptedBytes = this.#net === this.#tcp ? 0 : this.#tcp.readableLength;
+    return this.#net.writableLength + this.#net.readableLength + encryptedBytes;
   }
 
   write(bytes: Uint8Array): number {

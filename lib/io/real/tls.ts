@@ -92,11 +92,6 @@ export class TlsAcceptor {
     if (this.#unfinished.size > HANDSHAKES_MAX) this.#finish(tcp, `${HANDSHAKES_MAX} other handshakes are unfinished`);
   }
 
-  /** Closes the connections whose handshake is unfinished. */
-  abort(): void {
-    for (const tcp of this.#unfinished.keys()) this.#finish(tcp, null);
-  }
-
   #scheduleTurn(): void {
     if (this.#isTurnScheduled || this.#waiting.size === 0) return;
     this.#isTurnScheduled = true;

@@ -26,6 +26,11 @@ export function releaseAll(bufferRefs: readonly BufferRef[] | null): void {
 export const SLAB_BYTES = 1024 * 1024;
 /** Size of the first shared buffer that a pool allocates. Each later one is twice as large, up to `SLAB_BYTES`. */
 const FIRST_SLAB_BYTES = 16 * 1024;
+/**
+ * One long-lived allocation keeps its whole slab in memory. While a pool wastes more than this in such a way, it starts no further slab,
+ * and each allocation that does not fit gets a dedicated buffer.
+ */
+export const WASTED_BYTES_MAX = 8 * SLAB_BYTES;
 
 export interface BufferPoolStats {
   /** Total size of the buffers that are at least partly in use. */
@@ -53,6 +58,7 @@ export class BufferPool {
   #idleBytes = 0;
   #usedBytes = 0;
   #pieces = 0;
+  #pieceBytes = 0;
   /** The shared buffer from which small allocations are currently taken. The pool keeps it even if none of its bytes are in use. */
   #current: Slab | null = null;
   /** Size in bytes of the next slab (shared buffer) to allocate. */
@@ -70,10 +76,13 @@ export class BufferPool {
   /** Allocates exactly `length` bytes, which may contain old data. The caller must release the result once. */
   take(length: number): Piece {
     this.#pieces++;
-    if (length > SLAB_BYTES) return new PooledPiece(this, this.#newSlab(2 ** Math.ceil(Math.log2(length))), 0, length);
+    const wastedBytes = this.#usedBytes - this.#pieceBytes;
+    this.#pieceBytes += length;
     let slab = this.#current;
     if (slab !== null && slab.claims === 1) slab.cut = 0; // No piece is in use: reuse the slab from its start.
     if (slab === null || slab.bytes.length - slab.cut < length) {
+      const isDedicated = length > SLAB_BYTES || wastedBytes > WASTED_BYTES_MAX;
+      if (isDedicated) return new PooledPiece(this, this.#newSlab(2 ** Math.ceil(Math.log2(length))), 0, length);
       const old = slab;
       while (this.#slabBytes < length) this.#slabBytes *= 2;
       slab = this.#current = this.#newSlab(this.#slabBytes);
@@ -91,7 +100,8 @@ export class BufferPool {
   }
 
   /** Records that an allocation was freed, and drops its reference to the shared buffer `slab`. @internal */
-  released(slab: Slab): void {
+  released(slab: Slab, length: number): void {
+    this.#pieceBytes -= length;
     this.#pieces--;
     this.unclaim(slab);
   }
@@ -161,7 +171,7 @@ class PooledPiece implements Piece {
   release(): void {
     invariant(this.#count > 0, "a buffer reference is released as often as it was taken and retained");
     if (--this.#count > 0) return;
-    this.#pool.released(this.#slab);
+    this.#pool.released(this.#slab, this.bytes.length);
     this.#onFreed?.(this.bytes.length);
   }
 }

@@ -66,6 +66,20 @@ describe("BufferPool", () => {
     expect(pool.take(SLAB_BYTES).bytes.buffer.byteLength).toBe(SLAB_BYTES);
   });
 
+  test("small long-lived pieces between large short-lived ones do not keep a slab each", () => {
+    const pool = new BufferPool({ idleBytesMax: 4 * SLAB_BYTES });
+    const buffers = new Set<ArrayBufferLike>();
+    // Records that wait for their segment, and reads of older records.
+    for (let i = 0; i < 1000; i++) {
+      pool.take(2000);
+      const read = pool.take(SLAB_BYTES);
+      buffers.add(read.bytes.buffer);
+      read.release();
+    }
+    expect(pool.stats.usedBytes).toBeLessThan(16 * SLAB_BYTES);
+    expect(buffers.size).toBeLessThan(16);
+  });
+
   test("reuses its buffers", () => {
     const pool = new BufferPool({ idleBytesMax: 8 * SLAB_BYTES });
     const buffers = new Set<ArrayBufferLike>();

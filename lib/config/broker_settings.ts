@@ -384,10 +384,15 @@ const memory = [
     min: -1,
     ...own,
   }),
-  long("memory.soft.limit.bytes", 160 << 20, "Resident memory above which garbage collection runs early; 0 disables this", {
-    min: 0,
-    ...own,
-  }),
+  long(
+    "memory.soft.limit.bytes",
+    160 << 20,
+    "Resident memory above which garbage collection runs early, at most 5/16 of memory.limit.bytes; 0 disables this",
+    {
+      min: 0,
+      ...own,
+    },
+  ),
 ] as const;
 
 const connections = [

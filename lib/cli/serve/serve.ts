@@ -83,6 +83,7 @@ async function serve(host: HostProcess, flags: ServeFlags): Promise<void> {
         host.exit(code);
       },
       residentSoftLimitBytes: toNumberOrInfinity(config.values.memorySoftLimitBytes),
+      ...config.values.memoryLimitBytes >= 0 && { memoryLimitBytes: toNumberOrInfinity(config.values.memoryLimitBytes) },
     });
     node = await startNode({
       io,

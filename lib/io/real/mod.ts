@@ -1,11 +1,11 @@
 /** Creates the `Io` for the real machine. Only this folder may use the APIs of Bun and Node. */
 import { createCpu } from "../cpu.ts";
 import { createDeadlines } from "../deadline.ts";
-import type { Io } from "../io.ts";
+import type { Io, Timers } from "../io.ts";
 import { realClock, realRandom, realTimers } from "./clock.ts";
 import { DirectBuffers } from "./direct_buffers.ts";
 import { createRealDisk } from "./disk.ts";
-import { collectGarbage, GarbageRelief } from "./garbage.ts";
+import { collectGarbage, GarbageRelief, type MemoryLimits } from "./garbage.ts";
 import { IdleMemory } from "./idle_memory.ts";
 import { createRealNet } from "./net.ts";
 import { processMeter } from "./process.ts";
@@ -23,22 +23,26 @@ export interface RealIoOptions {
    * means no early collection, and that an idle process keeps its buffers.
    */
   readonly residentSoftLimitBytes?: number;
+  /** Memory that the process may use. A low limit starts the early collection sooner. Default: the limit of the container. */
+  readonly memoryLimitBytes?: number;
 }
 
-export function createRealIo({ onFatal, residentSoftLimitBytes = 0 }: RealIoOptions): Io {
+export function createRealIo({ onFatal, residentSoftLimitBytes = 0, memoryLimitBytes }: RealIoOptions): Io {
   const deadlines = createDeadlines(realClock, realTimers);
-  const relief = residentSoftLimitBytes === 0 || !isBun ? null : memoryRelief(residentSoftLimitBytes);
+  const memoryBytes = process.constrainedMemory() || Infinity;
+  const limits = { limitBytes: memoryLimitBytes ?? memoryBytes, softLimitBytes: residentSoftLimitBytes };
+  const relief = residentSoftLimitBytes === 0 || !isBun ? null : memoryRelief(limits);
   const direct = new DirectBuffers();
   relief?.onIdle(() => direct.drop());
   return {
     clock: realClock,
-    timers: realTimers,
+    timers: relief?.timers ?? realTimers,
     random: () => realRandom,
     disk: createRealDisk(deadlines, relief, direct),
     net: createRealNet(deadlines, relief),
     cpu: createCpu(deadlines),
     deadlines,
-    memoryBytes: process.constrainedMemory() || Infinity,
+    memoryBytes,
     fatal: onFatal,
     ...relief === null ? {} : { onIdle: relief.onIdle },
     coveragePoint() {},
@@ -46,10 +50,20 @@ export function createRealIo({ onFatal, residentSoftLimitBytes = 0 }: RealIoOpti
 }
 
 /** Frees memory above the soft limit, and when the process becomes idle. */
-function memoryRelief(softLimitBytes: number) {
-  const garbage = new GarbageRelief(processMeter(), collectGarbage, softLimitBytes);
+function memoryRelief(limits: MemoryLimits) {
+  const garbage = new GarbageRelief(processMeter(), realClock, collectGarbage, limits);
   const idle = new IdleMemory(realTimers, collectGarbage);
+  // Long computations read nothing, but run in steps.
+  const checking = (fire: () => void) => () => {
+    fire();
+    garbage.received(0);
+  };
+  const timers: Timers = {
+    after: (delayMs, fire, ...rest) => realTimers.after(delayMs, checking(fire), ...rest),
+    soon: (fire) => realTimers.soon(checking(fire)),
+  };
   return {
+    timers,
     onIdle: (freeMemory: () => void) => idle.onIdle(freeMemory),
     received(byteLength: number) {
       garbage.received(byteLength);

@@ -4,6 +4,7 @@ import type { ConsolePage } from "../io/real/console_page.ts";
 /** Returns the handler. It loads the page for the first request. */
 export function consoleHandler(): (request: Request) => Promise<Response> {
   let page: Promise<ConsolePage> | null = null;
+  let unpacked: Promise<ArrayBuffer> | null = null;
   return async (request) => {
     page ??= import("../io/real/console_page.ts").then(({ consolePage }) => consolePage());
     const { gzipBase64, scriptHash, styleHash } = await page;
@@ -22,8 +23,7 @@ export function consoleHandler(): (request: Request) => Promise<Response> {
     if (/\bgzip\b(?!;\s*q=0(?![.\d]*[1-9]))/.test(request.headers.get("accept-encoding") ?? "")) {
       return new Response(gzip, { headers: { ...headers, "content-encoding": "gzip" } });
     }
-    return new Response(await new Response(new Blob([gzip]).stream().pipeThrough(new DecompressionStream("gzip"))).arrayBuffer(), {
-      headers,
-    });
+    unpacked ??= new Response(new Blob([gzip]).stream().pipeThrough(new DecompressionStream("gzip"))).arrayBuffer();
+    return new Response(await unpacked, { headers });
   };
 }

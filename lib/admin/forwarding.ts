@@ -30,6 +30,8 @@ export interface ValidRequest {
   readonly body: string;
 }
 
+export const jsonHeaders = (body: Uint8Array) => ({ "content-type": "application/json", "content-length": String(body.length) });
+
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const decode = (data: Uint8Array): string => new TextDecoder().decode(data);
 
@@ -68,7 +70,7 @@ export function forwardedHttp(load: () => Promise<App>): AnyHandler {
         context.closeConnection("only other nodes may send this request");
         return NO_REPLY;
       }
-      const content = body.length === 0 ? {} : { body: decode(body), headers: { "content-type": "application/json" } };
+      const content = body.length === 0 ? {} : { body: new Uint8Array(body), headers: jsonHeaders(body) };
       const request = new Request(`http://localhost${decode(pathAndQuery)}`, { method, ...content });
       app ??= load();
       return await encoded(await (await app).fetch(request, { isLate: false, caller: connection, forwardedUntil: deadline }));

@@ -4,6 +4,7 @@
  */
 import { type AnyHandler, type Caller, checkedByHandler, handler } from "../broker/mod.ts";
 import { AdminRequest, errorCode, type KafkaErrorName } from "../protocol/mod.ts";
+import { jsonHeaders } from "./forwarding.ts";
 
 export interface HttpService {
   /** Answers a request that has arrived on a Kafka connection. */
@@ -12,6 +13,8 @@ export interface HttpService {
 
 /** Larger than the limit of the routes, whose error is more helpful. */
 const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
+/** The limit of the HTTP server for the head of a request. */
+const PATH_LENGTH_MAX = 16 * 1024;
 const METHODS = ["GET", "POST", "PUT", "DELETE"];
 
 /**
@@ -36,7 +39,7 @@ export function adminRequestHandler(services: Readonly<Record<keyof typeof TURNE
     api: AdminRequest,
     access: checkedByHandler(),
     budgetMs: ({ timeoutMs }) => timeoutMs,
-    async handle({ clusterId, service, method, pathAndQuery, body }, { connection, services: { controller, nodeId } }) {
+    async handle({ clusterId, service, method, pathAndQuery, body }, { connection, bufferRef, services: { controller, nodeId } }) {
       const ownId = controller.image.clusterId;
       if (clusterId !== ownId) {
         return refusal("INCONSISTENT_CLUSTER_ID", `The request is for cluster ${clusterId}, but has reached cluster ${ownId}`);
@@ -47,7 +50,10 @@ export function adminRequestHandler(services: Readonly<Record<keyof typeof TURNE
       const request = httpRequest(method, pathAndQuery, body);
       if (request === null) return refusal("INVALID_REQUEST", "The method, the path or the size of the request is invalid");
       if (service === "admin" && method !== "GET" && !CHANGEABLE.test(new URL(request.url).pathname)) return onlyOverHttp();
-      const response = await target.answerOverKafka(request, { principal: connection.principal, remote: connection.remote });
+      // Until the route reads the body, it stays in the buffer of the Kafka request, and counts in that budget.
+      bufferRef.retain();
+      const response = await target.answerOverKafka(request, { principal: connection.principal, remote: connection.remote })
+        .finally(() => bufferRef.release());
       if (response.headers.get("content-type")?.startsWith("text/event-stream")) {
         await response.body?.cancel();
         return onlyOverHttp();
@@ -60,10 +66,16 @@ export function adminRequestHandler(services: Readonly<Record<keyof typeof TURNE
 
 const onlyOverHttp = () => refusal("INVALID_REQUEST", "This request is not available on a Kafka connection: send it to the HTTP listener");
 
-/** Returns null if the parts are invalid. Copies the body, because its buffer is released at the first `await`. */
+/** Returns null if the parts are invalid. Does not copy the body. */
 function httpRequest(method: string, pathAndQuery: string, body: Uint8Array): Request | null {
   const hasValidBody = body.length <= (method === "GET" ? 0 : REQUEST_BYTES_MAX);
-  if (!METHODS.includes(method) || !pathAndQuery.startsWith("/") || !hasValidBody) return null;
-  const content = body.length === 0 ? {} : { body: new Uint8Array(body), headers: { "content-type": "application/json" } };
+  if (!METHODS.includes(method) || !pathAndQuery.startsWith("/") || pathAndQuery.length > PATH_LENGTH_MAX || !hasValidBody) return null;
+  const stream = new ReadableStream({
+    start(controller) {
+      controller.enqueue(body);
+      controller.close();
+    },
+  });
+  const content = body.length === 0 ? {} : { body: stream, duplex: "half", headers: jsonHeaders(body) } as const;
   return new Request(`http://localhost${pathAndQuery}`, { method, ...content });
 }

@@ -37,7 +37,7 @@ export const HTTP_PROBLEMS = {
   "invalid-request": {
     status: 400,
     title: "Invalid request",
-    meaning: "The request is invalid; `errors` lists every problem",
+    meaning: "The request is invalid; `errors` lists the first problems",
   },
   "invalid-json": { status: 400, title: "Invalid JSON", meaning: "The body is not valid JSON" },
   "login-required": { status: 401, title: "Login required", meaning: "The request has no credentials, or wrong ones" },
@@ -55,6 +55,7 @@ export const HTTP_PROBLEMS = {
     title: "Method not allowed",
     meaning: "The path does not support this method; `Allow` lists the supported ones",
   },
+  "slow-body": { status: 408, title: "Slow body", meaning: "The body has not arrived in time, and the request was not executed" },
   "confirmation-required": {
     status: 409,
     title: "Confirmation required: repeat the request with confirm=true",
@@ -75,7 +76,12 @@ export const HTTP_PROBLEMS = {
     title: "Login unavailable",
     meaning: "Too many logins wait, or the keys of tokens are not available",
   },
-  "too-many-streams": { status: 503, title: "Too many streams", meaning: "The node sends as many event streams as it allows" },
+  "busy": { status: 503, title: "Busy", meaning: "The request has waited for memory until its timeout, and was not executed" },
+  "too-many-streams": {
+    status: 503,
+    title: "Too many streams",
+    meaning: "The node sends as many event streams as it allows, in total or to this caller",
+  },
   "starting": { status: 503, title: "Starting", meaning: "The node is recovering its data; `/readyz` shows when it is ready" },
   "stopping": { status: 503, title: "Stopping", meaning: "The node is stopping and has not executed the request" },
   "timed-out": { status: 504, title: "Timed out", meaning: "The request exceeded `timeoutMs`: its outcome is unknown" },

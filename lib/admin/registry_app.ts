@@ -11,10 +11,9 @@ import { HOW_TO_LOG_IN, loginRequired } from "./denial.ts";
 import { type App, forwardHttp, REGISTRY_PREFIX } from "./forwarding.ts";
 import { browserGuard, type Site } from "./guard.ts";
 import { identify } from "./identity.ts";
-import type { Problem } from "./problem.ts";
+import { HTTP_PROBLEMS, type Problem } from "./problem.ts";
+import { BODY_BYTES_MAX, BodyRefused, withBody } from "./request_body.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
-import { BODY_BYTES_MAX } from "./v1/body.ts";
-import { BodyBudget, type ReadBody } from "./body_budget.ts";
 
 /** Time limit of a request, including its retries during a failover. */
 const REQUEST_MS = 10_000;
@@ -34,10 +33,7 @@ export function forwardedRegistryApp(services: RegistryServices): App {
 }
 
 function addRoutes(app: Hono, services: RegistryServices): void {
-  const bodies = new BodyBudget();
-  for (const route of ROUTES) {
-    app.on(route.method, route.path, (context) => bodies.run(context.req.raw, (readBody) => serve(services, route, context, readBody)));
-  }
+  for (const route of ROUTES) app.on(route.method, route.path, (context) => serve(services, route, context));
   for (const { path } of ROUTES) app.all(path, ({ req }) => errorResponse(405, `"${req.path}" does not support the method ${req.method}`));
   app.all("*", ({ req }) => errorResponse(404, `There is no "${req.path}": start with /subjects, /schemas, /config or /mode`));
   app.onError((error) => responseFor(services, error));
@@ -52,14 +48,22 @@ async function inConfluentForm(response: Response): Promise<Response> {
   return new Response(JSON.stringify({ error_code: status, message: detail }), { status, headers });
 }
 
-async function serve(services: RegistryServices, route: Route, { req, env }: Context, readBody: ReadBody): Promise<Response> {
-  const { deadlines, clock, timers } = services.io;
-  const { caller, isLate, forwardedUntil, stopping } = env as RequestEnv;
+async function serve(services: RegistryServices, route: Route, { req, env }: Context): Promise<Response> {
+  const { caller, isLate, forwardedUntil } = env as RequestEnv;
   if (isLate) throw new RegistryError("unavailable", "The node is stopping and has not executed this request: send it to another node");
-  const deadline = forwardedUntil ?? deadlines.in("registry.request", REQUEST_MS);
-  const bytes = await deadlines.guard(deadline, "the body", readBody());
-  if (bytes === null) return errorResponse(413, `The body is larger than ${BODY_BYTES_MAX} bytes: remove unused types from the schema`);
-  const request = new RegistryRequest(services, req, textOf(bytes), { caller, deadline });
+  const call = { caller, deadline: forwardedUntil ?? services.io.deadlines.in("registry.request", REQUEST_MS) };
+  const response = await Promise.try(() => {
+    const head = new RegistryRequest(services, req, "", call);
+    if (route.access !== "everyone" && route.access !== "in-handler") head.access.check(route.access, head.subject);
+    return withBody(services, req.raw, call, (body) => withRetries(route, new RegistryRequest(services, req, textOf(body), call), env));
+  }).catch((error) => responseFor(services, error));
+  if (response.status !== 403 || caller.principal !== ANONYMOUS || forwardedUntil !== undefined) return response;
+  return loginRequired(`This request needs a login: ${HOW_TO_LOG_IN}`);
+}
+
+async function withRetries(route: Route, request: RegistryRequest, { caller, forwardedUntil, stopping }: RequestEnv): Promise<Response> {
+  const { services, http: req, deadline } = request;
+  const { clock, timers } = services.io;
   const attempt = () => execute(route, request, forwardedUntil !== undefined).catch((error) => responseFor(services, error));
 
   let response = await attempt();
@@ -75,8 +79,7 @@ async function serve(services: RegistryServices, route: Route, { req, env }: Con
   if (!response.ok) response = uncertain ?? response;
   const { pathname, search } = new URL(req.url);
   if (request.isChange) auditChange(caller, "SchemaRegistry", { method: req.method, path: pathname + search, status: response.status });
-  if (response.status !== 403 || caller.principal !== ANONYMOUS) return response;
-  return loginRequired(`This request needs a login: ${HOW_TO_LOG_IN}`);
+  return response;
 }
 
 const outcomeUnknown = (cause: string) => new RegistryError("outcome-unknown", `The change may or may not be stored: ${cause}`);
@@ -93,8 +96,7 @@ function textOf(bytes: Uint8Array): string {
   }
 }
 
-async function execute({ access, handle }: Route, request: RegistryRequest, isForwarded: boolean): Promise<Response> {
-  if (access !== "everyone" && access !== "in-handler") request.access.check(access, request.subject);
+async function execute({ handle }: Route, request: RegistryRequest, isForwarded: boolean): Promise<Response> {
   try {
     const reply = await handle(request);
     return reply instanceof Response ? reply : textResponse(JSON.stringify(reply));
@@ -125,6 +127,10 @@ async function forward({ services, http, body, call }: RegistryRequest, { node }
 function responseFor(services: RegistryServices, error: Error): Response {
   stopIfBroken(services.io, error);
   if (error instanceof RegistryError) return errorResponse(error.code, error.message);
+  if (error instanceof BodyRefused) {
+    const tooLarge = `The body is larger than ${BODY_BYTES_MAX} bytes: remove unused types from the schema`;
+    return errorResponse(HTTP_PROBLEMS[error.problem].status, error.problem === "body-too-large" ? tooLarge : error.message);
+  }
   if (error instanceof InvalidSchema) return responseFor(services, new RegistryError("invalid-schema", `Invalid schema: ${error.message}`));
   if (!isUnexpected(error)) return responseFor(services, new RegistryError("unavailable", error.message));
   logOf("admin")("error", "Cannot handle a request to the schema registry", { error: error.stack ?? error.message });

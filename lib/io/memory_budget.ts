@@ -36,13 +36,23 @@ export function memoryShare(use: MemoryUse, limitBytes: number): number {
 export class MemoryBudget {
   /** All memory that the node may use. Infinity if it is unknown. */
   readonly limitBytes: number;
+  // Each of two shares has two pools. A request may wait for the second while it holds a part of the first, but never the other way round.
+  /** Large bodies, until they are complete. */
+  readonly arrivingBodies: MemoryPool;
+  /** Complete bodies and their parsed values. */
   readonly httpBodies: MemoryPool;
+  /** Matches that a search collects from all leaders. */
+  readonly searchResults: MemoryPool;
+  /** Batches that this node reads and decompresses. */
   readonly searches: MemoryPool;
 
   constructor(limitBytes: number, deadlines: Deadlines) {
     this.limitBytes = limitBytes;
-    this.httpBodies = new MemoryPool(this.shareOf("httpBodies"), deadlines);
-    this.searches = new MemoryPool(this.shareOf("searches"), deadlines);
+    const pool = (use: MemoryUse, fraction: number) => new MemoryPool(Math.floor(this.shareOf(use) * fraction), deadlines);
+    this.arrivingBodies = pool("httpBodies", 1 / 3);
+    this.httpBodies = pool("httpBodies", 2 / 3);
+    this.searchResults = pool("searches", 1 / 3);
+    this.searches = pool("searches", 2 / 3);
   }
 
   /** Returns the size of a share in bytes. */

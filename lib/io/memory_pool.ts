@@ -1,6 +1,7 @@
 /** Counts the memory of one kind of work, and makes the clients that use most of it wait when it is used up (HAZARDS X2). */
 import { invariant } from "../invariant.ts";
 import type { Deadline, Deadlines } from "./deadline.ts";
+import { DeadlineExceeded } from "./errors.ts";
 
 /** Fraction of a pool that one client can get. The rest stays free for the others. */
 const CLIENT_SHARE = 3 / 4;
@@ -54,6 +55,17 @@ export class MemoryPool {
       this.#waiters.add(waiter);
       this.#grantWaiters();
     });
+  }
+
+  /** Runs a job while it holds a reservation. @throws {DeadlineExceeded} if the job has not started. */
+  async run<T>(client: string, bytes: number, deadline: Deadline, job: () => Promise<T>): Promise<T> {
+    const reservation = await this.take(client, bytes, deadline);
+    if (reservation === null) throw new DeadlineExceeded(deadline.op, "memory", 0);
+    try {
+      return await job();
+    } finally {
+      reservation.release();
+    }
   }
 
   get #clientBytesMax(): number {

@@ -15,6 +15,6 @@ test("peek() starts the next page after the last record if records arrive betwee
   };
   const request = { from: 0, limit: 10, maxBytes: 1000, isCommittedOnly: false };
   const call = { caller: NODE_CALLER, deadline: services.io.deadlines.in("peek", 60_000) };
-  const { records, nextOffset } = await peek({ ...services, execute }, services.partitions.byName("tea", 0)!, request, call);
+  const { records, nextOffset } = await peek({ ...services, execute }, services.partitions.byName("tea", 0)!, request, call, 1e6);
   expect([records.map(({ offset }) => offset), nextOffset]).toEqual([[0, 1], 2]);
 });

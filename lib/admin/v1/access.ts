@@ -8,6 +8,8 @@ export interface Permission<Request> {
   readonly type: ResourceType;
   /** Returns the resources of a request. The caller needs the permission for all of them. */
   readonly namesIn: (request: Request) => readonly string[];
+  /** Set if `namesIn` needs the body. All other permissions are checked before the body is read. */
+  readonly isInBody?: true;
   /** Whether the same operation on the cluster is also enough. */
   readonly orOnCluster?: true;
 }
@@ -37,12 +39,27 @@ export const onCluster = (operation: AclOperation): Permission<unknown> => ({
   namesIn: () => [CLUSTER_RESOURCE],
 });
 
-/** @throws {Denied} for the first missing permission. */
-export function checkAccess<Request>(authorizer: Authorizer, caller: Caller, access: Access<Request>, request: Request): void {
+/** Checks either the permissions that depend on the body, or all others. @throws {Denied} for the first missing permission. */
+export function checkAccess<Request>(
+  authorizer: Authorizer,
+  caller: Caller,
+  access: Access<Request>,
+  request: Request,
+  stage: "head" | "body",
+): void {
   if (typeof access === "string") return;
-  for (const { operation, type, namesIn, orOnCluster } of access) {
-    if (orOnCluster && authorizer.grants(caller, operation, "cluster")) continue;
+  for (const { operation, type, namesIn, orOnCluster, isInBody = false } of access) {
+    if (isInBody !== (stage === "body") || orOnCluster && authorizer.grants(caller, operation, "cluster")) continue;
     for (const name of namesIn(request)) checkPermission(authorizer, caller, operation, type, name);
+  }
+}
+
+/** Refuses a caller that lacks a permission for every resource that the body could name. @throws {Denied} */
+export function checkAnyAccess<Request>(authorizer: Authorizer, caller: Caller, access: Access<Request>): void {
+  if (typeof access === "string") return;
+  for (const { operation, type, orOnCluster, isInBody } of access) {
+    if (!isInBody || orOnCluster && authorizer.grants(caller, operation, "cluster")) continue;
+    if (!authorizer.allowsAny(caller, operation, type)) checkPermission(authorizer, caller, operation, type, "*");
   }
 }
 

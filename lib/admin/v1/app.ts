@@ -11,6 +11,7 @@ import { type App, REGISTRY_PREFIX } from "../forwarding.ts";
 import type { History } from "../history/history.ts";
 import { problem } from "../problem.ts";
 import { forwardedRegistryApp } from "../registry_app.ts";
+import { BodyRefused } from "../request_body.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
 import { docsPage } from "./docs_page.ts";
 import { EventStreams } from "./event_streams.ts";
@@ -118,15 +119,16 @@ export function v1App(context: AdminContext): App {
   const { app } = api;
   for (const [name, scheme] of Object.entries(LOGINS)) app.openAPIRegistry.registerComponent("securitySchemes", name, scheme);
   const missing = new Missing(api.paths);
-  let made: ReturnType<typeof app.getOpenAPI31Document> | null = null;
   const tags = context.services.settings.adminFaultsEnable ? [...ABOUT.tags, FAULTS_TAG] : ABOUT.tags;
   // Creates the OpenAPI document when it is first requested. Creating this large document earlier would delay other requests.
-  const document = () => made ??= app.getOpenAPI31Document({ ...ABOUT, tags });
-  app.get("/v1/openapi.json", ({ json }) => json(document()));
+  const document = () => app.getOpenAPI31Document({ ...ABOUT, tags });
+  let json: string | null = null;
+  let page: string | null = null;
+  app.get("/v1/openapi.json", ({ body }) => body(json ??= JSON.stringify(document()), 200, { "content-type": "application/json" }));
   app.get("/v1/docs", ({ html, header }) => {
     header("content-security-policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; base-uri 'none'");
     header("x-content-type-options", "nosniff");
-    return html(docsPage(document()));
+    return html(page ??= docsPage(document()));
   });
   app.notFound(({ req }) => missing.answer(req.method, req.path));
   return app;
@@ -154,6 +156,7 @@ function apiOf(services: Services): Api {
   const { io } = services;
   return new Api({
     deadlines: io.deadlines,
+    services,
     authorizer: services.authorizer,
     isReadOnly: services.settings.adminReadOnly,
     defaultTimeoutMs: () => services.settings.requestTimeoutMs,
@@ -175,6 +178,7 @@ function registryProblem({ kind, message }: RegistryError): Response {
 
 function errorResponse(io: Io, error: Error): Response {
   if (error instanceof Denied) return error.response();
+  if (error instanceof BodyRefused) return problem(error.problem, error.message);
   if (error instanceof Refused) return kafkaProblemReply(error.problem);
   if (error instanceof RegistryError) return registryProblem(error);
   if (error instanceof HTTPException) return problem("invalid-request", error.message);

@@ -1,34 +1,38 @@
-/** Checks that a body is JSON in UTF-8 and not too large, before its fields are checked. */
+/** Checks that a body is JSON in UTF-8, and then checks its fields. */
+import type { z } from "@hono/zod-openapi";
 import type { MiddlewareHandler } from "hono";
 import { jsonProblem } from "../../protocol/mod.ts";
 import { problem } from "../problem.ts";
-import { invalidRequest } from "./validation.ts";
-
-/** Maximum size of a request body in the `/v1` API (HAZARDS S3). The HTTP server has its own, higher limit. */
-export const BODY_BYTES_MAX = 1024 * 1024;
+import { earlyIssues } from "./early_issues.ts";
+import { ERRORS_MAX, fieldErrors, invalidRequest } from "./validation.ts";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 const JSON_TYPE = /^application\/json\s*(?:;\s*charset\s*=\s*"?utf-?8"?\s*)?$/i;
 
+/** Returns the response for a body that is not declared as JSON, or else null. */
+export function refuseMediaType({ headers }: Request): Response | null {
+  const type = headers.get("content-type") ?? "";
+  if (JSON_TYPE.test(type)) return null;
+  return problem(
+    "unsupported-media-type",
+    `Send the body as "content-type: application/json"${type === "" ? ": the header is missing" : `, not "${type.slice(0, 100)}"`}`,
+  );
+}
+
 /**
- * Returns a middleware that rejects a request unless its body is valid JSON within the size limit.
+ * Returns the text and the validated value of a body, or the response that rejects it.
  * @param isSecret keeps errors from quoting the body.
  */
-export const jsonBody = (isSecret: boolean): MiddlewareHandler => async ({ req }, next) => {
-  const type = req.header("content-type") ?? "";
-  if (!JSON_TYPE.test(type)) {
-    return problem(
-      "unsupported-media-type",
-      `Send the body as "content-type: application/json"${type === "" ? ": the header is missing" : `, not "${type.slice(0, 100)}"`}`,
-    );
-  }
-  if (Number(req.header("content-length") ?? 0) > BODY_BYTES_MAX) return tooLarge();
-  const bytes = await readWithinLimit(req.raw);
-  if (bytes === null) return tooLarge();
+export function parseBody<T extends z.ZodType>(
+  bytes: Uint8Array,
+  schema: T,
+  isSecret: boolean,
+): { readonly text: string; readonly value: z.output<T> } | Response {
   let text = "";
+  let given: unknown;
   try {
     text = utf8.decode(bytes);
-    JSON.parse(text);
+    given = JSON.parse(text);
   } catch (error) {
     if (isSecret) return problem("invalid-json", "Cannot read the body as JSON: check its quotes and commas");
     const why = bytes.length === 0 ? "it is empty" : error instanceof Error ? error.message : String(error);
@@ -38,37 +42,10 @@ export const jsonBody = (isSecret: boolean): MiddlewareHandler => async ({ req }
   }
   const inexact = jsonProblem(text);
   if (inexact !== null) return invalidRequest([{ in: "body", path: "", ...inexact }], isSecret);
-  // The body of the original request can be read only once.
-  req.raw = new Request(req.url, { method: req.method, headers: req.raw.headers, body: text });
-  return await next();
-};
-
-/**
- * Returns the body, or null as soon as it exceeds the limit. The HTTP servers of Node.js and Deno do not limit a chunked body.
- *
- * Hono's `bodyLimit` fails in these runtimes for every chunked body within the limit. It calls `new Request(req.raw, …)`, but the requests
- * of `@hono/node-server` are not native ones. That call needs the adapter to replace the global `Request`, which would also affect an
- * application that embeds the broker.
- * @param onChunk receives the number of bytes so far. It can throw to end the reading.
- */
-export async function readWithinLimit({ body }: Request, onChunk?: (length: number) => void): Promise<Uint8Array | null> {
-  if (body === null) return new Uint8Array();
-  const reader = body.getReader();
-  let bytes = new Uint8Array();
-  let length = 0;
-  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
-    const end = length + chunk.value.length;
-    if (end > BODY_BYTES_MAX) return null;
-    onChunk?.(end);
-    if (end > bytes.length) {
-      const larger = new Uint8Array(Math.max(end, 2 * length));
-      larger.set(bytes);
-      bytes = larger;
-    }
-    bytes.set(chunk.value, length);
-    length = end;
-  }
-  return bytes.subarray(0, length);
+  const early = earlyIssues(schema, given, ERRORS_MAX);
+  if (early !== null) return invalidRequest(fieldErrors(early, given, "body"), isSecret);
+  const result = schema.safeParse(given);
+  return result.success ? { text, value: result.data } : invalidRequest(fieldErrors(result.error.issues, given, "body"), isSecret);
 }
 
 /** Middleware for operations without a body. Rejects a body instead of ignoring it. */
@@ -78,5 +55,3 @@ export const noBody: MiddlewareHandler = async ({ req }, next) => {
     errors: [{ in: "body", path: "", accepted: "absent", got: "a body" }],
   });
 };
-
-const tooLarge = () => problem("body-too-large", `The body is larger than ${BODY_BYTES_MAX} bytes: send several smaller requests`);

@@ -1,6 +1,7 @@
 /** Responses with server-sent events (HTML Standard, section 9.2). Limits their number, and ends them when the node stops. */
 import type { Io, Timer } from "../../io/mod.ts";
 import { loginRequired } from "../denial.ts";
+import { clientOf } from "../memory_use.ts";
 import { problem } from "../problem.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
 
@@ -25,18 +26,22 @@ export interface EventSource {
 export class EventStreams {
   readonly #io: Pick<Io, "clock" | "timers">;
   readonly #errorResponse: (error: Error) => Response;
-  /** The function that ends each open stream. */
-  readonly #open = new Set<() => void>();
-  readonly #endAll = () => this.#open.forEach((end) => end());
+  /** The function that ends each open stream, and its client. */
+  readonly #open = new Map<() => void, string>();
+  readonly #endAll = () => this.#open.forEach((_client, end) => end());
 
   constructor(io: Pick<Io, "clock" | "timers">, errorResponse: (error: Error) => Response) {
     this.#io = io;
     this.#errorResponse = errorResponse;
   }
 
-  open(source: EventSource, { stopping, isStillLoggedIn }: RequestEnv): Response {
-    if (this.#open.size >= STREAMS_MAX) {
-      return problem("too-many-streams", `This node already sends ${STREAMS_MAX} event streams: close one, or ask another node`);
+  open(source: EventSource, { caller, stopping, isStillLoggedIn }: RequestEnv): Response {
+    const client = clientOf(caller);
+    const own = this.#open.values().filter((other) => other === client).toArray().length;
+    // The first client can get half of the streams, the second one half of the rest, and so on.
+    if (own >= STREAMS_MAX - this.#open.size) {
+      const detail = `This node already sends ${this.#open.size} event streams, ${own} of them to you: close one, or ask another node`;
+      return problem("too-many-streams", detail);
     }
     let controller: ReadableStreamDefaultController<Uint8Array>;
     let stall: Timer;
@@ -75,7 +80,7 @@ export class EventStreams {
     const body = new ReadableStream<Uint8Array>({ start: (given) => void (controller = given), pull, cancel: release }, {
       highWaterMark: 0,
     });
-    this.#open.add(end);
+    this.#open.set(end, client);
     send("retry: 1000\n\n");
     // The signal ignores a listener that it already has.
     stopping?.addEventListener("abort", this.#endAll);

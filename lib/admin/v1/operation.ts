@@ -1,6 +1,6 @@
 /**
- * Defines each HTTP operation in one place: its path, request schemas, documentation and handler. Requests are validated before the handler
- * runs, and so are the caller's permissions. Each handler has a caller and a deadline.
+ * Defines each HTTP operation in one place: its path, request schemas, documentation and handler. The caller's permissions are checked before the
+ * body is read, and the request is validated before the handler runs. Each handler has a caller and a deadline.
  * A request that would lose data runs only with `confirm=true` (decision 68). A handler that throws `OnOtherNode` runs again on that node.
  */
 import { createRoute, OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
@@ -11,9 +11,10 @@ import type { Properties } from "../../telemetry/mod.ts";
 import { Denied } from "../denial.ts";
 import { forwardHttp, type ValidRequest } from "../forwarding.ts";
 import { problem, problemOf } from "../problem.ts";
+import { announcedBytesOf, type BodyServices, SMALL_BODY_BYTES_MAX, withBody } from "../request_body.ts";
 import type { Proof, RequestEnv } from "../requests_in_progress.ts";
-import { type Access, accessText, checkAccess } from "./access.ts";
-import { jsonBody, noBody } from "./body.ts";
+import { type Access, accessText, checkAccess, checkAnyAccess } from "./access.ts";
+import { noBody, parseBody, refuseMediaType } from "./body.ts";
 import type { EventSource, EventStreams } from "./event_streams.ts";
 import type { IdempotencyKeys } from "./idempotency.ts";
 import { booleanParam, integerParam } from "./params.ts";
@@ -86,6 +87,7 @@ const PROBLEM_TEXTS: Readonly<Record<number, string>> = {
   401: "The request needs a login, or its credentials are wrong",
   403: "The caller lacks a permission, the host or origin is not allowed, or the API is read-only",
   404: "The path names something that does not exist",
+  408: "The body has not arrived in time",
   409: "Conflicts with the current state, needs `confirm=true`, or the idempotency key is in use",
   413: "The body or a record is too large",
   415: "The body is not application/json",
@@ -100,6 +102,7 @@ const ALWAYS = [400, 401, 403, 500, 503, 504];
 
 export interface ApiOptions {
   readonly deadlines: Deadlines;
+  readonly services: BodyServices;
   readonly authorizer: Authorizer;
   readonly isReadOnly: boolean;
   readonly defaultTimeoutMs: () => number;
@@ -131,48 +134,73 @@ export class Api {
     operation: Operation<P, Q, B, A>,
     handle: (asked: OperationRequest<P, Q, B>) => Reply<A> | Promise<Reply<A> | EventSource>,
   ): void {
-    const { authorizer, idempotencyKeys, updateMetadata, errorResponse } = this.#options;
-    const { id, method, path, audited = () => ({}) } = operation;
+    const { id, method, path, body } = operation;
+    const { authorizer, services, updateMetadata } = this.#options;
     this.paths.set(path, [...this.paths.get(path) ?? [], method]);
-    this.app.openapi(this.#route(operation), async (context) => {
-      const { req } = context;
-      const { caller, isLate, forwardedUntil, isOverKafka } = context.env as RequestEnv;
-      const asked = this.#validated(id, context) as OperationRequest<P, Q, B>;
-      // The setting concerns only the HTTP listener of the node that receives the request.
-      const isFromListener = forwardedUntil === undefined && !isOverKafka;
-      if (this.#options.isReadOnly && isFromListener && isChange(operation, asked.body)) return readOnly();
-      if (!operation.skipsMetadataUpdate && !isLate) await updateMetadata(asked.deadline);
-      checkAccess(authorizer, caller, operation.access, asked);
-      const { pathname, search } = new URL(req.url);
-      const request = { method: method.toUpperCase(), url: req.url, body: operation.body === undefined ? "" : await req.text() };
-      const run = async (): Promise<Response> => {
-        if (isLate) return stopping();
-        const handleIfConfirmed = async () => {
-          if (operation.loses && !asked.isConfirmed && isChange(operation, asked.body)) refuseLoss(await operation.loses(asked));
-          return await handle(asked);
-        };
-        const outcome = await this.#execute(request, asked, handleIfConfirmed, context.env as RequestEnv).catch((error: Error) => error);
-        const response = outcome instanceof Error ? errorResponse(outcome) : outcome;
-        // Hono drops the body without closing it, so the stream would count as open.
-        if (operation.isEventStream && req.method === "HEAD") await response.body?.cancel();
-        const details = method === "get" || forwardedUntil !== undefined || outcome instanceof Denied ? null : audited(asked);
-        if (details !== null) auditChange(caller, id, { path: pathname + search, ...details, status: response.status });
-        return response;
-      };
-      const key = acceptsKey(method) ? req.header("idempotency-key") : undefined;
-      // A repeated request gets its first response, also while the node is stopping.
-      return await (key === undefined
-        ? run()
-        : idempotencyKeys.once(caller.principal, key, `${method} ${pathname}${search}\n${request.body}`, run));
+    const route = this.#route(operation);
+    const bodyForm = body && { body: { required: true, content: { "application/json": { schema: body } } } };
+    this.app.openAPIRegistry.registerPath({ ...route, request: { ...route.request, ...bodyForm } });
+    // The route has no body, because Hono would read it before the permissions are checked.
+    this.app.openapi({ ...route, hide: true, middleware: body === undefined ? [noBody] : [] }, async (context) => {
+      const { raw } = context.req;
+      const head = this.#validated(id, context) as OperationRequest<P, Q, B>;
+      if (!operation.skipsMetadataUpdate && !(context.env as RequestEnv).isLate) await updateMetadata(head.deadline);
+      checkAccess(authorizer, head.caller, operation.access, head, "head");
+      if (body === undefined) return await this.#answer(operation, handle, context, head, "");
+      // A small body is worth reading, so that the denial can name its resources.
+      if (announcedBytesOf(raw) > SMALL_BODY_BYTES_MAX) checkAnyAccess(authorizer, head.caller, operation.access);
+      return refuseMediaType(raw) ?? await withBody(services, raw, head, async (bytes) => {
+        const parsed = parseBody(bytes, body, operation.hasSecretBody ?? false);
+        if (parsed instanceof Response) return parsed;
+        const asked = { ...head, body: parsed.value };
+        checkAccess(authorizer, head.caller, operation.access, asked, "body");
+        return await this.#answer(operation, handle, context, asked, parsed.text);
+      });
     }, (result) => {
       if (result.success) return;
-      const where = result.target === "json" ? "body" : result.target === "param" ? "path" : result.target === "query" ? "query" : "header";
-      const errors = fieldErrors(result.error.issues, "data" in result ? result.data : undefined, where);
-      return invalidRequest(errors, where === "body" && operation.hasSecretBody === true);
+      const where = result.target === "param" ? "path" : result.target === "query" ? "query" : "header";
+      return invalidRequest(fieldErrors(result.error.issues, "data" in result ? result.data : undefined, where), false);
     });
   }
 
-  /** Returns the validated parts of a request, with its caller and deadline. */
+  /** Answers a request that is valid and allowed. */
+  async #answer<P extends Shape, Q extends Shape, B extends z.ZodType, A extends z.ZodType>(
+    operation: Operation<P, Q, B, A>,
+    handle: (asked: OperationRequest<P, Q, B>) => Reply<A> | Promise<Reply<A> | EventSource>,
+    { req, env }: Context,
+    asked: OperationRequest<P, Q, B>,
+    bodyText: string,
+  ): Promise<Response> {
+    const { idempotencyKeys, errorResponse } = this.#options;
+    const { id, method, audited = () => ({}) } = operation;
+    const { caller, isLate, forwardedUntil, isOverKafka } = env as RequestEnv;
+    // The setting concerns only the HTTP listener of the node that receives the request.
+    const isFromListener = forwardedUntil === undefined && !isOverKafka;
+    if (this.#options.isReadOnly && isFromListener && isChange(operation, asked.body)) return readOnly();
+    const { pathname, search } = new URL(req.url);
+    const request = { method: method.toUpperCase(), url: req.url, body: bodyText };
+    const run = async (): Promise<Response> => {
+      if (isLate) return stopping();
+      const handleIfConfirmed = async () => {
+        if (operation.loses && !asked.isConfirmed && isChange(operation, asked.body)) refuseLoss(await operation.loses(asked));
+        return await handle(asked);
+      };
+      const outcome = await this.#execute(request, asked, handleIfConfirmed, env as RequestEnv).catch((error: Error) => error);
+      const response = outcome instanceof Error ? errorResponse(outcome) : outcome;
+      // Hono drops the body without closing it, so the stream would count as open.
+      if (operation.isEventStream && req.method === "HEAD") await response.body?.cancel();
+      const details = method === "get" || forwardedUntil !== undefined || outcome instanceof Denied ? null : audited(asked);
+      if (details !== null) auditChange(caller, id, { path: pathname + search, ...details, status: response.status });
+      return response;
+    };
+    const key = acceptsKey(method) ? req.header("idempotency-key") : undefined;
+    // A repeated request gets its first response, also while the node is stopping.
+    return await (key === undefined
+      ? run()
+      : idempotencyKeys.once(caller.principal, key, `${method} ${pathname}${search}\n${bodyText}`, run));
+  }
+
+  /** Returns the validated parts of a request except its body, with its caller and deadline. */
   #validated(id: string, { req, env }: Context): OperationRequest<Shape, Shape, z.ZodType> {
     const { deadlines, defaultTimeoutMs } = this.#options;
     const { caller, proof, forwardedUntil } = env as RequestEnv;
@@ -184,7 +212,7 @@ export class Api {
     return {
       params: req.valid("param" as never),
       query,
-      body: req.valid("json" as never),
+      body: undefined,
       headers: req.raw.headers,
       proof,
       isConfirmed: confirm,
@@ -228,7 +256,7 @@ export class Api {
   #route<P extends Shape, Q extends Shape, B extends z.ZodType>(operation: Operation<P, Q, B, z.ZodType>) {
     const { method, path, id, tag, summary, description, params = {}, query = {}, body, answer, answers, problems = [] } = operation;
     const takesKey = acceptsKey(method);
-    const statuses = [...ALWAYS, ...problems, ...(body === undefined ? [] : [413, 415]), ...(takesKey ? [409, 422] : [])];
+    const statuses = [...ALWAYS, ...problems, ...(body === undefined ? [] : [408, 413, 415]), ...(takesKey ? [409, 422] : [])];
     if (operation.loses) statuses.push(409);
     const responses: Record<string, RouteConfig["responses"][string]> = {};
     for (const [status, description] of Object.entries(answers)) {
@@ -247,12 +275,10 @@ export class Api {
       tags: [tag],
       summary,
       description: `${description} ${accessText(operation.access)}`,
-      middleware: [body === undefined ? noBody : jsonBody(operation.hasSecretBody ?? false)],
       request: {
         params: z.strictObject(params),
         query: z.strictObject({ ...query, ...(operation.loses && { confirm }), timeoutMs }),
         ...(takesKey && { headers: z.looseObject({ "idempotency-key": idempotencyKey }) }),
-        ...(body !== undefined && { body: { required: true, content: { "application/json": { schema: body } } } }),
       },
       responses,
     });

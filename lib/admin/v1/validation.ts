@@ -6,11 +6,11 @@ type Issue = z.core.$ZodIssue;
 
 const GOT_CHARACTERS_MAX = 100;
 /** Maximum number of reported errors, because a body with a thousand topics can have a thousand errors. */
-const ERRORS_MAX = 20;
+export const ERRORS_MAX = 20;
 
 /** Converts Zod's validation issues to `FieldError`s. @param given the value that was validated. */
 export function fieldErrors(issues: readonly Issue[], given: unknown, where: FieldError["in"]): FieldError[] {
-  return issues.flatMap((issue) => fromIssue(issue, given, where)).slice(0, ERRORS_MAX);
+  return issues.slice(0, ERRORS_MAX).flatMap((issue) => fromIssue(issue, given, where)).slice(0, ERRORS_MAX);
 }
 
 /** @param isSecret hides the rejected values. */
@@ -37,7 +37,7 @@ const titles = { path: "Path parameter", query: "Query parameter", header: "Head
 
 function fromIssue(issue: Issue, given: unknown, where: FieldError["in"]): FieldError[] {
   if (issue.code === "unrecognized_keys") {
-    return issue.keys.map((key) => ({
+    return issue.keys.slice(0, ERRORS_MAX).map((key) => ({
       in: where,
       path: pathOf([...issue.path, key], where),
       accepted: ABSENT,

@@ -21,6 +21,8 @@ const LINGER_MS = 1_000;
 /** Limits the CPU time of a body that consists of tiny chunks. */
 const CHUNKS_MAX = 16_384;
 const CHUNK_LINE_BYTES_MAX = 256;
+/** Size of the parts in which a handler gets a body, so that the rest stays within the limit of the server. */
+const PART_BYTES_MAX = 16 * 1024;
 /** A body up to this size is copied behind its head, so that both leave in one packet. */
 const JOINED_BYTES_MAX = 16 * 1024;
 const NO_BYTES = Buffer.alloc(0);
@@ -167,7 +169,7 @@ export class HttpConnection implements SocketHandler {
   async *#readBytes(length: number): AsyncGenerator<Uint8Array> {
     for (let left = length; left > 0;) {
       while (this.#input.length === 0) await this.#nextInput();
-      const part = this.#take(left);
+      const part = this.#take(Math.min(left, PART_BYTES_MAX));
       left -= part.length;
       this.#owner.onProgress(this);
       yield part;

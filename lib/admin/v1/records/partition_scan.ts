@@ -1,8 +1,9 @@
 /** Searches a range of one partition on its leader, forward or backward, in steps. */
 import { type Call, readBatches, type Services } from "../../../broker/mod.ts";
-import { forEachRecord, hasLogAppendTime, readBatchHeader, readVarint, type RecordFilter, type RecordView } from "../../../protocol/mod.ts";
+import { forEachRecord, hasLogAppendTime, readBatchHeader, type RecordFilter, type RecordView } from "../../../protocol/mod.ts";
+import { JSON_COPIES, parsedBytesOf } from "../../memory_use.ts";
 import { Refused } from "../status.ts";
-import { decodeRecord, type PeekedRecord, recordsOf, sizeOf } from "./peek.ts";
+import { decodeRecord, headerCountOf, HEADERS_MAX, type PeekedRecord, recordsOf } from "./peek.ts";
 import { decodedBytesOf, recordJson } from "./record_json.ts";
 import { type DecodedParts, mayHaveSchemaId, type SchemaDecoder, UNKNOWN_ID } from "../../../registry/records/mod.ts";
 import type { FoundRecord, SearchQuery } from "./search_schemas.ts";
@@ -14,11 +15,10 @@ const READ_BYTES_MAX = 1024 * 1024;
 const READS_MAX = 4;
 /** Number of records that are decoded at once. A batch can have millions. */
 const SLICE_RECORDS = 512;
-/** Limits for one record, whose examination cannot be interrupted. */
+/** Limit for one record, whose examination cannot be interrupted. */
 const COST_MAX = 2_500_000;
-const HEADERS_MAX = 10_000;
 /** Size at which a key, a value or the list of headers is truncated. */
-const SHOWN_BYTES = 16 * 1024;
+export const SHOWN_BYTES = 16 * 1024;
 const SHOWN_HEADERS = 100;
 const SKIPPED_MAX = 10;
 
@@ -33,6 +33,8 @@ export interface ScanContext {
   /** Limits for the matches of one partition. The first match may exceed `bytesMax`. */
   readonly recordsMax: number;
   readonly bytesMax: number;
+  /** See `withReadMemory`. */
+  readonly unpackedBytesMax: number;
   /** Returns a promise to wait for if the current turn of the event loop has been long enough. */
   pause(): Promise<void> | null;
 }
@@ -42,6 +44,9 @@ type Batch = { readonly baseOffset: number; readonly nextOffset: number; readonl
 /** Returns the place of a timestamp in the order of a search. Lower ranks come first. */
 export const rankOf = (timestamp: number | bigint | string, { order }: SearchQuery): number =>
   order === "oldest" ? Number(timestamp) : -Number(timestamp);
+
+/** Returns the size that counts for `bytesMax`. JSON with many values counts more than text of the same length. */
+const shownBytesOf = (bytes: Uint8Array): number => parsedBytesOf(bytes.subarray(0, SHOWN_BYTES)) / JSON_COPIES;
 
 export class PartitionScan {
   readonly records: FoundRecord[] = [];
@@ -122,11 +127,11 @@ export class PartitionScan {
 
   /** Returns false if it has stopped within the batch. */
   async #examineBatch(bytes: Uint8Array, mustStop: () => boolean): Promise<boolean> {
-    const { services, call, filter, decoder, query, pause } = this.#context;
+    const { services, call, filter, decoder, query, pause, unpackedBytesMax } = this.#context;
     const header = readBatchHeader(bytes);
     let payload: Uint8Array;
     try {
-      payload = await recordsOf(bytes, header, services.io, call.deadline);
+      payload = await recordsOf(bytes, header, unpackedBytesMax, services.io, call.deadline);
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       this.#skip(error.message);
@@ -153,7 +158,7 @@ export class PartitionScan {
       for (const view of inOrder(slice(index, position))) {
         const offset = header.baseOffset + view.offsetDelta;
         if (offset < this.start || offset >= this.end) continue;
-        if (readVarint({ bytes: payload, at: view.headersAt, end: view.end }) > HEADERS_MAX) {
+        if (headerCountOf(payload, view) > HEADERS_MAX) {
           this.#skip(`Offset ${offset} has more than ${HEADERS_MAX} headers`);
         } else {
           const record = decodeRecord(header, payload, view);
@@ -210,7 +215,9 @@ export class PartitionScan {
     const truncated = headers.length < record.headers.length || json.key?.truncated === true || json.value?.truncated === true;
     this.records.push({ partition: this.partition, ...json, truncated });
     // The JSON of a header is much larger than an empty header.
-    this.#bytes += Math.min(sizeOf(record), 3 * SHOWN_BYTES) + 64 * headers.length + decodedBytesOf(json);
+    this.#bytes += 64 * headers.length + decodedBytesOf(json);
+    for (const part of [record.key, record.value]) this.#bytes += part === null ? 0 : shownBytesOf(part);
+    for (const { key, value } of headers) this.#bytes += key.length + (value === null ? 0 : shownBytesOf(value));
   }
 
   #skip(reason: string): void {

@@ -13,11 +13,13 @@ import {
   type Int64,
   readBatchHeader,
   readHeaders,
+  readVarint,
   type RecordHeader,
   type RecordView,
 } from "../../../protocol/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
 import { Refused } from "../status.ts";
+import { DECOMPRESSED_BYTES_MAX, NeedsMoreMemory } from "./read_memory.ts";
 
 export interface PeekedRecord {
   readonly offset: number;
@@ -51,14 +53,22 @@ export interface Peeked {
 /** Maximum number of log reads per request. Keeps a request from scanning a long run of empty or aborted batches. */
 const READS_MAX = 64;
 const READ_BYTES = 256 * 1024;
-/** Maximum size of a decompressed batch, because a small batch can decompress to a very large one (HAZARDS N5). */
-const DECOMPRESSED_BYTES_MAX = 16 * 1024 * 1024;
+/** Maximum number of headers of a record that is decoded. A record can have millions. */
+export const HEADERS_MAX = 10_000;
+const HEADER_BYTES_MIN = 16;
 
 /** Returns the end of the readable log: the last stable offset if `isCommittedOnly` is set, otherwise the high watermark. */
 export const readableEnd = (partition: Partition, isCommittedOnly: boolean): number =>
   isCommittedOnly ? partition.lastStableOffset : partition.highWatermark;
 
-export async function peek(services: Services, partition: Partition, request: PeekRequest, call: Call): Promise<Peeked> {
+/** @param unpackedBytesMax see `withReadMemory`. */
+export async function peek(
+  services: Services,
+  partition: Partition,
+  request: PeekRequest,
+  call: Call,
+  unpackedBytesMax: number,
+): Promise<Peeked> {
   const { from, limit, maxBytes, isCommittedOnly } = request;
   const end = readableEnd(partition, isCommittedOnly);
   const range = { topic: partition.topic, partition: partition.partition, maxBytes: READ_BYTES, isCommittedOnly };
@@ -75,57 +85,84 @@ export async function peek(services: Services, partition: Partition, request: Pe
       // A read can return batches that were not yet readable when the page began.
       if (baseOffset >= end) return { records, nextOffset: Math.max(from, end) };
       // One more record than fits shows where the next page starts.
-      const wanted = { from: offset, count: limit - records.length + 1 };
-      const batch = visible === null ? [] : await opened(visible, wanted, services.io, call.deadline).catch((error: unknown) => {
-        if (error instanceof Refused && records.length > 0) return null;
-        throw error;
-      });
+      const wanted = { from: offset, count: limit - records.length + 1, bytes: maxBytes - bytes, unpackedBytesMax };
+      const batch = visible === null
+        ? { records: [], endsAt: null }
+        : await opened(visible, wanted, services.io, call.deadline).catch((error: unknown) => {
+          if (error instanceof Refused && records.length > 0) return null;
+          throw error;
+        });
       // End the page before an unreadable batch. The request for the next page gets the error.
       if (batch === null) return { records, nextOffset: baseOffset };
-      for (const record of batch) {
+      for (const record of batch.records) {
         const size = sizeOf(record);
         if (records.length === limit || (records.length > 0 && bytes + size > maxBytes)) return { records, nextOffset: record.offset };
         records.push(record);
         bytes += size;
       }
+      if (batch.endsAt !== null) return { records, nextOffset: batch.endsAt };
       offset = Math.max(offset, nextOffset);
     }
   }
   return { records, nextOffset: Math.max(from, Math.min(offset, end)) };
 }
 
+interface Opened {
+  readonly records: readonly PeekedRecord[];
+  /** Offset of a record that cannot be shown. */
+  readonly endsAt: number | null;
+}
+
+interface Wanted {
+  readonly from: number;
+  readonly count: number;
+  readonly bytes: number;
+  readonly unpackedBytesMax: number;
+}
+
 /** Decodes only the wanted records, because a batch can have millions. */
-async function opened(bytes: Uint8Array, wanted: { from: number; count: number }, io: Io, deadline: Deadline): Promise<PeekedRecord[]> {
+async function opened(bytes: Uint8Array, wanted: Wanted, io: Io, deadline: Deadline): Promise<Opened> {
   const header = readBatchHeader(bytes);
-  const payload = await recordsOf(bytes, header, io, deadline);
+  const payload = await recordsOf(bytes, header, wanted.unpackedBytesMax, io, deadline);
   const records: PeekedRecord[] = [];
-  forEachRecord(
-    payload,
-    0,
-    payload.length,
-    header.recordCount,
-    (record) => header.baseOffset + record.offsetDelta < wanted.from || records.push(decodeRecord(header, payload, record)) < wanted.count,
-  );
-  return records;
+  let endsAt: number | null = null;
+  let bytesLeft = wanted.bytes;
+  forEachRecord(payload, 0, payload.length, header.recordCount, (view) => {
+    const offset = header.baseOffset + view.offsetDelta;
+    if (offset < wanted.from) return true;
+    if (headerCountOf(payload, view) > HEADERS_MAX) {
+      // The page ends before this record.
+      endsAt = offset;
+      if (records.length > 0) return false;
+      const why = `has more than ${HEADERS_MAX} headers: read it with a Kafka client, or continue after it`;
+      throw new Refused("MESSAGE_TOO_LARGE", `The record at offset ${offset} ${why}`);
+    }
+    records.push(decodeRecord(header, payload, view));
+    bytesLeft -= sizeOf(records.at(-1)!);
+    return records.length < wanted.count && (bytesLeft >= 0 || records.length === 1);
+  });
+  return { records, endsAt };
 }
 
 /** Returns the decompressed records of a batch. @throws {Refused} if they are too large, or the codec is unknown. */
-export async function recordsOf(bytes: Uint8Array, header: BatchHeader, io: Io, deadline: Deadline): Promise<Uint8Array> {
+export async function recordsOf(bytes: Uint8Array, header: BatchHeader, bytesMax: number, io: Io, deadline: Deadline): Promise<Uint8Array> {
   const codec = compressionOf(header);
   if (codec === null) throw new Refused("UNSUPPORTED_COMPRESSION_TYPE", `The batch at offset ${header.baseOffset} has an unknown codec`);
   const packed = bytes.subarray(BATCH_HEADER_BYTES);
   const inner = narrow(deadline, "admin.decompress", io.clock.mono(), Infinity);
-  return codec === "none"
-    ? packed
-    : await io.cpu.run(() => decompressAsync(codec, packed, DECOMPRESSED_BYTES_MAX), inner).catch((error: unknown) => {
-      if (!(error instanceof DecompressionLimitExceeded)) throw error;
-      const why = `has more than ${DECOMPRESSED_BYTES_MAX} bytes when decompressed: read it with a Kafka client, or continue after it`;
-      throw new Refused(
-        "MESSAGE_TOO_LARGE",
-        `The batch from offset ${header.baseOffset} to ${header.baseOffset + header.lastOffsetDelta} ${why}`,
-      );
-    });
+  return codec === "none" ? packed : await io.cpu.run(() => decompressAsync(codec, packed, bytesMax), inner).catch((error: unknown) => {
+    if (!(error instanceof DecompressionLimitExceeded)) throw error;
+    if (bytesMax < DECOMPRESSED_BYTES_MAX) throw new NeedsMoreMemory();
+    const why = `has more than ${DECOMPRESSED_BYTES_MAX} bytes when decompressed: read it with a Kafka client, or continue after it`;
+    throw new Refused(
+      "MESSAGE_TOO_LARGE",
+      `The batch from offset ${header.baseOffset} to ${header.baseOffset + header.lastOffsetDelta} ${why}`,
+    );
+  });
 }
+
+export const headerCountOf = (payload: Uint8Array, { headersAt, end }: RecordView): number =>
+  readVarint({ bytes: payload, at: headersAt, end });
 
 export function decodeRecord(header: BatchHeader, payload: Uint8Array, record: RecordView): PeekedRecord {
   const isAppendTime = hasLogAppendTime(header);
@@ -139,7 +176,7 @@ export function decodeRecord(header: BatchHeader, payload: Uint8Array, record: R
   };
 }
 
-/** Returns the size that counts for `maxBytes`. An empty header counts one byte, because a record can have millions of them. */
+/** Returns the size that counts for `maxBytes`. A short header counts more than its size, because its JSON is much larger. */
 export const sizeOf = ({ key, value, headers }: PeekedRecord): number =>
   (key?.length ?? 0) + (value?.length ?? 0) +
-  headers.reduce((sum, header) => sum + Math.max(1, header.key.length + (header.value?.length ?? 0)), 0);
+  headers.reduce((sum, header) => sum + Math.max(HEADER_BYTES_MIN, header.key.length + (header.value?.length ?? 0)), 0);

@@ -10,8 +10,9 @@ import type { Problem } from "../../problem.ts";
 import { checkEndIsKnown, led } from "../responsible_node.ts";
 import { Refused } from "../status.ts";
 import { encodeCursor, type Range } from "./cursor.ts";
-import { PartitionScan, type ScanContext } from "./partition_scan.ts";
+import { PartitionScan, type ScanContext, SHOWN_BYTES } from "./partition_scan.ts";
 import { readableEnd } from "./peek.ts";
+import { withReadMemory } from "./read_memory.ts";
 import { SchemaDecoder } from "../../../registry/records/mod.ts";
 import { type FoundRecord, LIMIT, type SearchQuery } from "./search_schemas.ts";
 
@@ -22,7 +23,10 @@ const TURN_MS = 10;
 const LEADER_MS = 8_000;
 /** Limits for the matches of one step, which its partitions share. */
 const RECORDS_MAX = 2_000;
-const BYTES_MAX = 2 * 1024 * 1024;
+const BYTES_MAX = 1024 * 1024;
+
+/** Returns the memory for the matches of one step on one leader. Each partition may return one match beyond its part of the limit. */
+export const matchBytesOf = (partitions: number): number => BYTES_MAX + partitions * 3 * SHOWN_BYTES;
 
 export interface ScanRequest {
   readonly topic: TopicImage;
@@ -56,7 +60,7 @@ async function filterOf(query: SearchQuery): Promise<RecordFilter> {
 
 export class Scanner {
   readonly #services: RegistryServices;
-  /** Limits how many steps run at once, and so their memory and their share of a turn of the event loop. */
+  /** Limits how many steps run at once, and so their share of a turn of the event loop. */
   readonly #queue: Cpu;
 
   constructor(services: RegistryServices) {
@@ -119,7 +123,12 @@ export class Scanner {
       opened = await open();
     }
     const ready = opened.filter((row) => "local" in row);
-    const scanned = await this.#enqueue(() => this.#scanRanges(ready, request, call), call.deadline);
+    const scanned = await withReadMemory(
+      this.#services,
+      call,
+      matchBytesOf(ready.filter(({ start, end }) => start < end).length),
+      (unpackedBytesMax) => this.#enqueue(() => this.#scanRanges(ready, request, call, unpackedBytesMax), call.deadline),
+    );
     return [...scanned, ...opened.filter((row) => "failure" in row)];
   }
 
@@ -157,7 +166,7 @@ export class Scanner {
     await delayedFetches.wait(watched, reader, 1, until, { whenInterrupted: () => ({ cancel() {} }) });
   }
 
-  async #scanRanges(ranges: readonly OpenRange[], { topic, query }: ScanRequest, call: Call): Promise<Scanned[]> {
+  async #scanRanges(ranges: readonly OpenRange[], { topic, query }: ScanRequest, call: Call, unpackedBytesMax: number): Promise<Scanned[]> {
     const { clock } = this.#services.io;
     const share = Math.max(1, ranges.filter(({ start, end }) => start < end).length);
     let turnEndsAt = -Infinity;
@@ -174,6 +183,7 @@ export class Scanner {
       decoder: SchemaDecoder.of(this.#services, topic.name, call),
       recordsMax: Math.min(query.limit ?? LIMIT, Math.ceil(RECORDS_MAX / share)),
       bytesMax: BYTES_MAX / share,
+      unpackedBytesMax,
       pause: () => clock.mono() < turnEndsAt ? null : nextTurn(),
     };
     const scans = ranges.map(({ local, start, end }) => new PartitionScan(context, local.partition, start, end));

@@ -1,18 +1,29 @@
 /** Builds a page of a search from one step on each leader. */
 import type { Call } from "../../../broker/mod.ts";
+import type { MemoryBudget } from "../../../io/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
+import { clientOf } from "../../memory_use.ts";
 import { Refused } from "../status.ts";
 import { decodeCursor, encodeCursor, initialRanges, type Range } from "./cursor.ts";
 import { rankOf } from "./partition_scan.ts";
-import type { Scanned, Scanner } from "./scanner.ts";
+import { matchBytesOf, type Scanned, type Scanner } from "./scanner.ts";
 import { type FoundRecord, type FoundRecords, LIMIT, type SearchPage, type SearchQuery } from "./search_schemas.ts";
 
 /** @throws {Refused} */
-export async function search(scanner: Scanner, topic: TopicImage, query: SearchQuery, call: Call): Promise<SearchPage> {
+export async function search(
+  memory: MemoryBudget,
+  scanner: Scanner,
+  topic: TopicImage,
+  query: SearchQuery,
+  call: Call,
+): Promise<SearchPage> {
   await scanner.checkFilter(query, call);
   const all = query.cursor === undefined ? initialRanges(topic, query.partitions) : decodeCursor(topic, query.cursor);
-  const steps = [...scanner.byLeader(topic, all)].map(([node, ranges]) => scanner.scanOn(node, { topic, query, ranges, waitMs: 0 }, call));
-  const rows = (await Promise.all(steps)).flat().sort((a, b) => a.before.partition - b.before.partition);
+  const leaders = [...scanner.byLeader(topic, all)];
+  const bytes = leaders.reduce((sum, [, ranges]) => sum + matchBytesOf(ranges.length), 0);
+  const steps = () => Promise.all(leaders.map(([node, ranges]) => scanner.scanOn(node, { topic, query, ranges, waitMs: 0 }, call)));
+  const results = await memory.searchResults.run(clientOf(call.caller), bytes, call.deadline, steps);
+  const rows = results.flat().sort((a, b) => a.before.partition - b.before.partition);
   const { records, rests } = merge(rows, query, query.limit ?? LIMIT, (row) => row.failure === null && sizeOf(row.after) > 0);
   const searchedOffsets = rows.reduce((sum, { before }, at) => sum + sizeOf(before) - sizeOf(rests[at]!), 0);
   const isThrottled = rows.some(({ failure }) => failure?.isThrottled);

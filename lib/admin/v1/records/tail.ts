@@ -30,7 +30,9 @@ export class Tail {
   readonly #busy = new Set<number>();
   readonly #finished: Promise<readonly Scanned[]>[] = [];
   #onFinished = (): void => {};
+  /** While false, the next event waits for a new step on each leader that has none pending. */
   #isStarted = false;
+  #isReaderWaiting = false;
 
   /** @throws {Refused} */
   constructor(services: Services, scanner: Scanner, topic: TopicImage, query: SearchQuery, caller: Caller) {
@@ -48,8 +50,10 @@ export class Tail {
   async next(): Promise<{ readonly id: string; readonly data: FoundRecords }> {
     const steps = [...this.#scanner.byLeader(this.#topic, this.#idleRanges())].map(([node, ranges]) => this.#start(node, ranges));
     // The first event has the positions of all partitions, so that a client can resume after it without a gap.
+    this.#isReaderWaiting = true;
     if (!this.#isStarted) await Promise.allSettled(steps);
     else if (this.#finished.length === 0) await new Promise<void>((resolve) => this.#onFinished = resolve);
+    this.#isReaderWaiting = false;
     this.#isStarted = true;
     const rows = (await Promise.all(this.#finished.splice(0))).flat();
     for (const row of rows) {
@@ -86,6 +90,11 @@ export class Tail {
       this.#finished.push(step);
       this.#onFinished();
     };
-    return step.then(finish, finish);
+    // Records are not kept for a reader that is still busy with the previous event. They are read again for its next one.
+    const drop = () => {
+      for (const { partition } of ranges) this.#busy.delete(partition);
+      this.#isStarted = false;
+    };
+    return step.then((rows) => this.#isReaderWaiting || rows.every(({ records }) => records.length === 0) ? finish() : drop(), finish);
   }
 }

@@ -127,9 +127,9 @@ const Reset = z.strictObject({
       if (topics.findIndex((other) => other.topic === topic) < at) {
         context.addIssue({ code: "custom", path: [at, "topic"], message, input: topic });
       }
-      for (const [own, index] of partitions.entries()) {
-        if (partitions.indexOf(index) < own) context.addIssue({ code: "custom", path: [at, "partitions", own], message, input: index });
-      }
+      const seen = new Set<number>();
+      const own = partitions.findIndex((index) => seen.size === seen.add(index).size);
+      if (own >= 0) context.addIssue({ code: "custom", path: [at, "partitions", own], message, input: partitions[own] });
     }
   }).optional().openapi({ description: "Default: all partitions with a committed offset", examples: [[{ topic: "orders" }]] }),
   dryRun: field(z.boolean().default(false), "Returns the planned changes without applying them", true),
@@ -358,7 +358,12 @@ function resetGroupOffsetsRoute(api: Api, services: Services): void {
       "changed or none. If the group does not exist, it is created for the given topics.",
     params: { group: groupId },
     body: Reset,
-    access: [onGroup("read"), { operation: "read", type: "topic", namesIn: ({ body }) => body.topics?.map(({ topic }) => topic) ?? [] }],
+    access: [onGroup("read"), {
+      operation: "read",
+      type: "topic",
+      namesIn: ({ body }) => body.topics?.map(({ topic }) => topic) ?? [],
+      isInBody: true,
+    }],
     audited: ({ body: { to, topics, dryRun } }) => dryRun ? null : { to: to.kind, topics: topics?.map(({ topic }) => topic) ?? "all" },
     loses: async ({ params: { group }, body, ...call }) =>
       lossOfReset(services, group, await checkedReset(services, group, body, call), call),

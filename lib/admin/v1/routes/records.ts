@@ -5,6 +5,7 @@ import type { Deadline } from "../../../io/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType, type Int64, int64ToJson } from "../../../protocol/mod.ts";
 import type { RegistryServices } from "../../../registry/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
+import { JSON_COPIES } from "../../memory_use.ts";
 import { checkEndIsKnown, led } from "../responsible_node.ts";
 import { onTopic } from "../access.ts";
 import type { Api } from "../operation.ts";
@@ -25,6 +26,7 @@ import { partEncoder } from "../records/part_encoder.ts";
 import { fromPayload, GivenKeyOrValue, GivenPayload } from "../records/payload.ts";
 import { peek, readableEnd } from "../records/peek.ts";
 import { produceRecords, type RecordToProduce } from "../records/produce.ts";
+import { withReadMemory } from "../records/read_memory.ts";
 import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson } from "../records/record_json.ts";
 import { SchemaDecoder } from "../../../registry/records/mod.ts";
 import { ProblemBody } from "../schemas.ts";
@@ -130,24 +132,28 @@ function listRecordsRoute(api: Api, services: RegistryServices): void {
     const partition = await led(services, params, deadline);
     const isCommittedOnly = query.isolation === "read_committed";
     const from = await begin(partition, { ...query, limit, isCommittedOnly }, deadline);
-    const { records, nextOffset } = await peek(services, partition, { from, limit, maxBytes, isCommittedOnly }, { caller, deadline });
-    const decoder = SchemaDecoder.of(services, params.topic, { caller, deadline });
-    const shown = [];
-    let decodedBytes = 0;
-    for (const record of records) {
-      const json = recordJson(record, query, maxBytes, await decoder?.decode(record));
-      decodedBytes += decodedBytesOf(json);
-      if (shown.length > 0 && decodedBytes > maxBytes) break;
-      shown.push(json);
-    }
+    const call = { caller, deadline };
+    const { records, nextOffset } = await withReadMemory(services, call, JSON_COPIES * maxBytes, async (unpackedBytesMax) => {
+      const page = await peek(services, partition, { from, limit, maxBytes, isCommittedOnly }, call, unpackedBytesMax);
+      const decoder = SchemaDecoder.of(services, params.topic, call);
+      const shown = [];
+      let decodedBytes = 0;
+      for (const record of page.records) {
+        const json = recordJson(record, query, maxBytes, await decoder?.decode(record));
+        decodedBytes += decodedBytesOf(json);
+        if (shown.length > 0 && decodedBytes > maxBytes) break;
+        shown.push(json);
+      }
+      return { records: shown, nextOffset: page.records[shown.length]?.offset ?? page.nextOffset };
+    });
     return {
       status: 200,
       body: {
-        records: shown,
+        records,
         startOffset: partition.logStartOffset,
         highWatermark: partition.highWatermark,
         lastStableOffset: partition.lastStableOffset,
-        nextOffset: records[shown.length]?.offset ?? nextOffset,
+        nextOffset,
       },
     };
   });

@@ -31,7 +31,7 @@ export function searchRoutes(api: Api, services: RegistryServices): void {
     answers: { 200: "The next matches, and the progress" },
     problems: [404, 429],
   }, async ({ params, query, caller, deadline }) => (
-    { status: 200, body: await search(scanner, topicNamed(params.topic, services), query, { caller, deadline }) }
+    { status: 200, body: await search(services.memory, scanner, topicNamed(params.topic, services), query, { caller, deadline }) }
   ));
 
   api.add({

@@ -113,7 +113,13 @@ function createTopicsRoute(api: Api, services: Services): void {
       "Creates one or more topics. If some are invalid, the others are still created. If the request has only one topic and it is " +
       "invalid, the response is its problem. Topics can be used when the response arrives.",
     body: CreateTopics,
-    access: [{ operation: "create", type: "topic", namesIn: ({ body }) => body.topics.map(({ name }) => name), orOnCluster: true }],
+    access: [{
+      operation: "create",
+      type: "topic",
+      namesIn: ({ body }) => body.topics.map(({ name }) => name),
+      isInBody: true,
+      orOnCluster: true,
+    }],
     audited: ({ body }) => body.validateOnly ? null : { topics: body.topics.map(({ name }) => name) },
     answer: CreatedTopics,
     answers: {
@@ -209,7 +215,7 @@ function setPartitionCountRoute(api: Api, services: Services): void {
     body: z.strictObject({
       count: z.int().min(1).max(100_000).openapi({ description: "New total number of partitions", examples: [6] }),
       replicas: field(
-        z.array(z.array(z.int().min(0)).min(1)).min(1).optional(),
+        z.array(z.array(z.int().min(0)).min(1)).min(1).max(100_000).optional(),
         "Nodes of each new partition, preferred leader first. Default: chosen by the cluster",
         [[1], [1], [1]],
       ),

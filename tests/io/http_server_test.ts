@@ -107,6 +107,17 @@ test("HttpServer asks for a body only if the handler reads it, and never takes a
   }
 });
 
+test("HttpServer passes a body in small parts that keep no larger buffer in memory", async () => {
+  const sizes: number[] = [];
+  const { time, connect } = startServer(async ({ body }) => {
+    for await (const part of body!) sizes.push(part.buffer.byteLength);
+    return new Response();
+  });
+  connect(post("Content-Length: 32768") + "x".repeat(32_768));
+  await time.settle();
+  expect(sizes).toEqual([16_384, 16_384]);
+});
+
 test("HttpServer closes a connection with a slow head or an unread response, but waits for a slow handler", async () => {
   const { time, connect } = startServer((request, remote) => (remote!.host === "patient" ? never : echo)(request, remote));
   const sockets = [connect("GET"), connect(GET, { window: 0 }), connect(GET, { host: "patient" })];

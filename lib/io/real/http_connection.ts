@@ -169,7 +169,8 @@ export class HttpConnection implements SocketHandler {
   async *#readBytes(length: number): AsyncGenerator<Uint8Array> {
     for (let left = length; left > 0;) {
       while (this.#input.length === 0) await this.#nextInput();
-      const part = this.#take(Math.min(left, PART_BYTES_MAX));
+      // A view would keep the whole input in memory while the handler waits.
+      const part = new Uint8Array(this.#take(Math.min(left, PART_BYTES_MAX)));
       left -= part.length;
       this.#owner.onProgress(this);
       yield part;

@@ -26,15 +26,11 @@ export function releaseAll(bufferRefs: readonly BufferRef[] | null): void {
 export const SLAB_BYTES = 1024 * 1024;
 /** Size of the first shared buffer that a pool allocates. Each later one is twice as large, up to `SLAB_BYTES`. */
 const FIRST_SLAB_BYTES = 16 * 1024;
-
-export interface BufferPoolLimits {
-  readonly idleBytesMax: number;
-  /**
-   * While the pooled buffers in use exceed this size, each allocation gets memory of its own. A few bytes that stay in use for long keep a
-   * whole slab alive, so slow clients could otherwise tie up any amount.
-   */
-  readonly sharedBytesMax?: number;
-}
+/**
+ * One long-lived allocation keeps its whole slab in memory. While a pool wastes more than this in such a way, it starts no further slab,
+ * and each allocation that does not fit gets a dedicated buffer.
+ */
+export const WASTED_BYTES_MAX = 8 * SLAB_BYTES;
 
 export interface BufferPoolStats {
   /** Total size of the buffers that are at least partly in use. */
@@ -57,20 +53,19 @@ export interface Piece extends BufferRef {
  */
 export class BufferPool {
   readonly #idleBytesMax: number;
-  readonly #sharedBytesMax: number;
   /** Unused buffers, keyed by their size (a power of two). The keys are in LRU order, least recently requested first. */
   readonly #idle = new Map<number, Uint8Array[]>();
   #idleBytes = 0;
   #usedBytes = 0;
   #pieces = 0;
+  #pieceBytes = 0;
   /** The shared buffer from which small allocations are currently taken. The pool keeps it even if none of its bytes are in use. */
   #current: Slab | null = null;
   /** Size in bytes of the next slab (shared buffer) to allocate. */
   #slabBytes = FIRST_SLAB_BYTES;
 
   /** @param io with this, the pool drops its unused buffers when the process becomes idle. */
-  constructor({ idleBytesMax, sharedBytesMax = Infinity }: BufferPoolLimits, io?: Pick<Io, "onIdle">) {
-    this.#sharedBytesMax = sharedBytesMax;
+  constructor({ idleBytesMax }: { readonly idleBytesMax: number }, io?: Pick<Io, "onIdle">) {
     this.#idleBytesMax = idleBytesMax;
     io?.onIdle?.(() => {
       this.#idle.clear();
@@ -81,13 +76,13 @@ export class BufferPool {
   /** Allocates exactly `length` bytes, which may contain old data. The caller must release the result once. */
   take(length: number): Piece {
     this.#pieces++;
-    if (this.#usedBytes + length > this.#sharedBytesMax) {
-      return new PooledPiece(this, { bytes: new Uint8Array(length), cut: 0, claims: 0, isPooled: false }, 0, length);
-    }
-    if (length > SLAB_BYTES) return new PooledPiece(this, this.#newSlab(2 ** Math.ceil(Math.log2(length))), 0, length);
+    const wastedBytes = this.#usedBytes - this.#pieceBytes;
+    this.#pieceBytes += length;
     let slab = this.#current;
     if (slab !== null && slab.claims === 1) slab.cut = 0; // No piece is in use: reuse the slab from its start.
     if (slab === null || slab.bytes.length - slab.cut < length) {
+      const isDedicated = length > SLAB_BYTES || wastedBytes > WASTED_BYTES_MAX;
+      if (isDedicated) return new PooledPiece(this, this.#newSlab(2 ** Math.ceil(Math.log2(length))), 0, length);
       const old = slab;
       while (this.#slabBytes < length) this.#slabBytes *= 2;
       slab = this.#current = this.#newSlab(this.#slabBytes);
@@ -105,14 +100,15 @@ export class BufferPool {
   }
 
   /** Records that an allocation was freed, and drops its reference to the shared buffer `slab`. @internal */
-  released(slab: Slab): void {
+  released(slab: Slab, length: number): void {
+    this.#pieceBytes -= length;
     this.#pieces--;
     this.unclaim(slab);
   }
 
   /** Decrements the reference count of a shared buffer. At zero, the buffer is kept for reuse if the pool has room. @internal */
   unclaim(slab: Slab): void {
-    if (--slab.claims > 0 || !slab.isPooled) return;
+    if (--slab.claims > 0) return;
     const { bytes } = slab;
     this.#usedBytes -= bytes.length;
     if (!this.#makeRoom(bytes.length)) return;
@@ -137,7 +133,7 @@ export class BufferPool {
     const idle = sameSize.pop();
     if (idle !== undefined) this.#idleBytes -= size;
     this.#usedBytes += size;
-    return { bytes: idle ?? new Uint8Array(size), cut: 0, claims: 0, isPooled: true };
+    return { bytes: idle ?? new Uint8Array(size), cut: 0, claims: 0 };
   }
 }
 
@@ -147,7 +143,6 @@ interface Slab {
   cut: number;
   /** Reference count: one for each live allocation in this buffer, plus one while the pool is still allocating from it. */
   claims: number;
-  readonly isPooled: boolean;
 }
 
 class PooledPiece implements Piece {
@@ -176,7 +171,7 @@ class PooledPiece implements Piece {
   release(): void {
     invariant(this.#count > 0, "a buffer reference is released as often as it was taken and retained");
     if (--this.#count > 0) return;
-    this.#pool.released(this.#slab);
+    this.#pool.released(this.#slab, this.bytes.length);
     this.#onFreed?.(this.bytes.length);
   }
 }

@@ -326,7 +326,7 @@ async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<St
   return { ...context, nodeId, seat: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
 }
 
-async function openHttpListeners({ io, config, settings, meter, attempt, tls }: EarlyContext, facts: FactCollector) {
+async function openHttpListeners({ io, config, settings, meter, attempt, tls, memory }: EarlyContext, facts: FactCollector) {
   const open = async (name: "admin.listener" | "schema.registry.listener", listen: typeof openRegistry): Promise<AdminNode | null> => {
     const text = httpListenersOf(settings).get(name);
     if (text === undefined) return null;
@@ -338,6 +338,7 @@ async function openHttpListeners({ io, config, settings, meter, attempt, tls }: 
       needsLogin: httpNeedsLogin(config),
       origins: settings.adminOrigins,
       hosts: hostNamesOf(settings),
+      memoryBytes: memory.shareOf("httpConnections"),
     };
     const server = await listen(io, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, attempt.deadline, security);
     attempt.onFailure(() => server.close());

@@ -14,20 +14,6 @@ describe("BufferPool", () => {
     expect(pool.take(4 * SLAB_BYTES).bytes.buffer).toBe(buffer);
   });
 
-  test("small pieces that stay in use keep only a limited number of slabs alive", () => {
-    const pool = new BufferPool({ idleBytesMax: 0, sharedBytesMax: 4 * SLAB_BYTES });
-    const kept = Array.from({ length: 50 }, () => {
-      const passing = pool.take(SLAB_BYTES - 10);
-      const small = pool.take(10);
-      passing.release();
-      return small;
-    });
-    const alive = new Set(kept.map(({ bytes }) => bytes.buffer));
-    expect([...alive].reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(6 * SLAB_BYTES);
-    for (const piece of kept) piece.release();
-    expect(pool.stats.pieces).toBe(0);
-  });
-
   test("pieces never overlap while they are in use, and all buffers return to the pool", () => {
     const step = fc.oneof(
       fc.record({ take: fc.oneof(fc.integer({ min: 1, max: 5000 }), fc.integer({ min: 1, max: 3 * SLAB_BYTES })) }),
@@ -78,6 +64,20 @@ describe("BufferPool", () => {
     const buffers = new Set(Array.from({ length: 20_000 }, () => pool.take(1000).bytes.buffer));
     expect(buffers.size).toBeLessThan(40);
     expect(pool.take(SLAB_BYTES).bytes.buffer.byteLength).toBe(SLAB_BYTES);
+  });
+
+  test("small long-lived pieces between large short-lived ones do not keep a slab each", () => {
+    const pool = new BufferPool({ idleBytesMax: 4 * SLAB_BYTES });
+    const buffers = new Set<ArrayBufferLike>();
+    // Records that wait for their segment, and reads of older records.
+    for (let i = 0; i < 1000; i++) {
+      pool.take(2000);
+      const read = pool.take(SLAB_BYTES);
+      buffers.add(read.bytes.buffer);
+      read.release();
+    }
+    expect(pool.stats.usedBytes).toBeLessThan(16 * SLAB_BYTES);
+    expect(buffers.size).toBeLessThan(16);
   });
 
   test("reuses its buffers", () => {

@@ -9,7 +9,6 @@ import {
   type Io,
   type Listener,
   newScratch,
-  SLAB_BYTES,
   type Socket,
 } from "../../io/mod.ts";
 import { Connection, type ConnectionState, type SharedResources } from "./connection.ts";
@@ -104,10 +103,7 @@ export class KafkaServer {
     this.#shared = {
       io: this.#io,
       limits: this.#limits,
-      pool: new BufferPool({
-        idleBytesMax: this.#limits.idleBufferBytesMax,
-        sharedBytesMax: 2 * this.#limits.inFlightBytesSoft + 2 * SLAB_BYTES,
-      }, this.#io),
+      pool: new BufferPool({ idleBytesMax: this.#limits.idleBufferBytesMax }, this.#io),
       budget: new ByteBudget({
         softBytes: this.#limits.inFlightBytesSoft,
         resumeBytes: Math.min(this.#limits.inFlightBytesResume, this.#limits.inFlightBytesSoft * RESUME_SHARE_MAX),

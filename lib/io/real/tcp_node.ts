@@ -18,7 +18,6 @@ const UNSENT_BYTES_MAX = 256 * 1024;
 const RECEIVE_BYTES = 256 * 1024;
 /** Maximum total size of the idle send buffers that are kept for reuse. All sockets share these buffers. */
 const IDLE_BYTES_MAX = 2 * 1024 * 1024;
-const SHARED_BYTES_MAX = 8 * IDLE_BYTES_MAX;
 /** Maximum time that a socket waits for the peer to close its side, after `end` has sent all bytes. */
 const LINGER_MS = 1_000;
 
@@ -51,7 +50,7 @@ const lookupWith = (hostNames: HostNames): LookupFunction => (host, { all }, don
 
 /** @param hostNames resolves the hosts of `dialTls`. If null, the runtime does. */
 export function nodeTcp(relief: MemoryRelief | null, ids: { next: number }, hostNames: HostNames | null): NodeTcp {
-  const buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX, sharedBytesMax: SHARED_BYTES_MAX });
+  const buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX });
   const shared = { buffers, relief, limitBuffers: bufferLimiter() };
   const attach = (net: NetSocket, accept: Accept, state?: Secured | "handshake"): NodeSocket => {
     return new NodeSocket(ids.next++, net, accept, shared, state);
@@ -116,6 +115,7 @@ class NodeSocket implements Socket {
   declare tls?: TlsSession;
   /** The TCP socket, and after a handshake the TLS socket. */
   #net: Duplex;
+  readonly #tcp: NetSocket;
   #secured: Secured | null = null;
   #isInHandshake: boolean;
   readonly #relief: MemoryRelief | null;
@@ -147,7 +147,7 @@ class NodeSocket implements Socket {
     state?: Secured | "handshake",
   ) {
     this.id = id;
-    this.#net = net;
+    this.#net = this.#tcp = net;
     this.#buffers = buffers;
     this.#relief = relief;
     this.#limitBuffers = limitBuffers;
@@ -192,6 +192,11 @@ class NodeSocket implements Socket {
     });
     this.#net.on("end", () => this.#onPeerEnd());
     this.#net.on("close", () => this.#closed());
+  }
+
+  get bufferedBytes(): number {
+    const encryptedBytes = this.#net === this.#tcp ? 0 : this.#tcp.readableLength;
+    return this.#net.writableLength + this.#net.readableLength + encryptedBytes;
   }
 
   write(bytes: Uint8Array): number {

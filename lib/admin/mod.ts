@@ -140,9 +140,6 @@ async function listen(
   const listener = await io.net.listenHttp(
     address,
     (request, remote, session) => {
-      if (!URL.canParse(request.url)) {
-        return new Response("The Host header is invalid: send a host name or an IP address\n", { status: 400 });
-      }
       const principal = tls === undefined ? ANONYMOUS : tls.principalOf(session!);
       if (principal === null) return new Response(`Cannot identify the client: ${unmappedSubject(session!)}\n`, { status: 403 });
       return requests.run((isLate) =>

@@ -12,6 +12,7 @@ import {
   readClientId,
   Reader,
   readRequestPrefix,
+  SaslAuthenticate,
   Writer,
 } from "../protocol/mod.ts";
 import { Histogram, type HistogramCounts } from "../telemetry/mod.ts";
@@ -20,6 +21,8 @@ import { type CountErrors, errorCounterOf } from "./connections/reply_errors.ts"
 import { FaultInjector } from "./faults/injector.ts";
 import { type AnyHandler, type ConnectionInfo, ELEMENT_BYTES, NO_REPLY, type RequestContext } from "./handler.ts";
 import type { PeerEvent, PeerLog } from "./connections/client_log.ts";
+import { LARGE_FRAME_BYTES, LargeRequests } from "./connections/large_requests.ts";
+import type { DeferredConnection } from "./connections/recent_load.ts";
 import type { BrokerLimits } from "./connections/limits.ts";
 import type { ReplySlot, ReplyWriter } from "./connections/reply_writer.ts";
 import type { Throttle } from "./security/quotas/throttle.ts";
@@ -74,6 +77,7 @@ export class Router {
   readonly waitingProducers: WaitingProducers;
   /** Null unless a test can add faults. */
   readonly faults: FaultInjector | null;
+  readonly #largeRequests: LargeRequests;
   readonly #elementsMax: number;
   readonly #routes: (Route | undefined)[] = [];
 
@@ -81,6 +85,7 @@ export class Router {
   constructor(services: Services, handlers: readonly AnyHandler[], peerLog: PeerLog, limits: RouterLimits) {
     this.writer = new Writer(undefined, limits.responseBytesMax);
     this.#elementsMax = limits.requestElementsMax;
+    this.#largeRequests = new LargeRequests(services.io);
     this.services = services;
     this.peerLog = peerLog;
     this.waitingProducers = new WaitingProducers(services.storage.backpressure);
@@ -100,10 +105,12 @@ export class Router {
    * - A request normally waits until all earlier ones have been answered, so that it sees their effects.
    * - As an exception, consecutive requests of the same API may overlap if its handler sets `isPipelined`.
    * - A request that appends records also waits while the disk is overloaded.
+   * - Large requests of the other APIs take turns.
    */
-  mayStart(apiKey: number, origin: Origin & WaitingProducer): boolean {
+  mayStart(apiKey: number, frameBytes: number, origin: Origin & WaitingProducer & DeferredConnection): boolean {
     const { replies, latestApiKey } = origin;
     if (this.faults?.isHeld(origin) || this.mustWaitForDisk(apiKey, origin)) return false;
+    if (this.#isLarge(apiKey, frameBytes) && this.#largeRequests.mustWait(origin)) return false;
     return replies.unanswered === 0 || (apiKey === latestApiKey && this.#routes[apiKey]?.handler.isPipelined === true);
   }
 
@@ -141,6 +148,11 @@ export class Router {
   stop(error: unknown): void {
     const broken = error instanceof Error ? error : new InvariantBroken(String(error));
     this.services.io.fatal(EXIT_SOFTWARE, broken.stack ?? broken.message);
+  }
+
+  /** A pipelined API does its work before its first `await`, and a login has limits of its own. */
+  #isLarge(apiKey: number, frameBytes: number): boolean {
+    return frameBytes > LARGE_FRAME_BYTES && apiKey !== SaslAuthenticate.key && this.#routes[apiKey]?.handler.isPipelined !== true;
   }
 
   /** Decodes a request. Returns null if the API or its version is not supported. @throws {DecodeError} */
@@ -182,7 +194,9 @@ export class Router {
       deadline,
       startedAt,
     );
-    active.holds(REQUEST_OVERHEAD_BYTES + reader.elements * ELEMENT_BYTES + reader.copiedBytes);
+    const bytes = REQUEST_OVERHEAD_BYTES + reader.elements * ELEMENT_BYTES + reader.copiedBytes;
+    active.holds(bytes);
+    if (this.#isLarge(apiKey, frame.bytes.length)) active.onEnded = this.#largeRequests.start(bytes);
     return active;
   }
 
@@ -220,6 +234,8 @@ class Route {
 class ActiveRequest implements RequestContext {
   readonly connection: ConnectionInfo;
   readonly services: Services;
+  /** Called when the handler has ended, and its response is encoded. */
+  onEnded: (() => void) | null = null;
   readonly #slot: ReplySlot;
   /** References that keep the response's buffers allocated until it is sent. Handed to the reply writer together with the response. */
   #held: BufferRef[] = [];
@@ -283,14 +299,14 @@ class ActiveRequest implements RequestContext {
       outcome = handler.handle(throttle?.begin(handler.api.key, this.request) ?? this.request, this);
     } catch (error) {
       this.#fail(error);
-      return this.#releaseHeld();
+      return this.#end();
     } finally {
       // A handler that needs the request's bytes after its first `await` has retained the buffer. Otherwise, this call frees it.
       this.bufferRef.release();
     }
     if (!(outcome instanceof Promise)) {
       this.#answer(outcome);
-      return this.#releaseHeld();
+      return this.#end();
     }
     const { deadline } = this;
     const timer = this.services.io.deadlines.wake({ op: deadline.op, at: deadline.at + GRACE_MS }, () => {
@@ -301,11 +317,11 @@ class ActiveRequest implements RequestContext {
       const startedAt = throttle === null ? 0 : this.services.io.clock.mono();
       this.#answer(response);
       throttle?.worked(handler.api.key, startedAt);
-      this.#releaseHeld();
+      this.#end();
     }, (error) => {
       timer.cancel();
       this.#fail(error);
-      this.#releaseHeld();
+      this.#end();
     });
   }
 
@@ -392,8 +408,9 @@ class ActiveRequest implements RequestContext {
     this.origin.abort("closedByHandler", `${this.route.handler.api.name} v${this.apiVersion}: ${why}`);
   }
 
-  #releaseHeld(): void {
+  #end(): void {
     for (const bufferRef of this.#held) bufferRef.release();
     this.#held = [];
+    this.onEnded?.();
   }
 }

@@ -241,7 +241,8 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
     return this.#isClosed || this.#isDraining || this.replies.unanswered >= this.#shared.limits.requestsInFlightMax ||
       this.replies.unsentBytes > this.#unsentBytesMax || this.replies.inProgressBytes > this.#shared.memory.inProgressBytesMax ||
       (apiKey !== null &&
-        (!this.#shared.router.mayStart(apiKey, this) || this.#isThrottled(apiKey) || this.#shared.turnLimit.mustWait(this)));
+        (!this.#shared.router.mayStart(apiKey, this.frameBytes, this) || this.#isThrottled(apiKey) ||
+          this.#shared.turnLimit.mustWait(this)));
   }
 
   onRoom(): void {

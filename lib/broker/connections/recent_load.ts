@@ -39,6 +39,11 @@ export interface Ranked {
   readonly loadRank: number;
 }
 
+export interface DeferredConnection extends Ranked {
+  /** Called in a later turn of the event loop. The connection may then try again to start its request. */
+  onNextTurn(): void;
+}
+
 /** Empties a queue. Returns its light connections in their order, then the others from the least load to the most. */
 export function takeLightestFirst<Waiting extends Ranked>(queue: Set<Waiting>): Waiting[] {
   const all = [...queue];

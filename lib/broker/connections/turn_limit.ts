@@ -4,12 +4,7 @@
  * Heavy clients get only the first part of a turn, so that turns stay short and a light client gets its answer after a few of them.
  */
 import type { Io } from "../../io/mod.ts";
-import { type Ranked, takeLightestFirst } from "./recent_load.ts";
-
-export interface DeferredConnection extends Ranked {
-  /** Called in a later turn of the event loop. The connection may then try again to start its request. */
-  onNextTurn(): void;
-}
+import { type DeferredConnection, takeLightestFirst } from "./recent_load.ts";
 
 /** Measuring a turn costs a callback. To keep short turns cheap, a measurement starts at most this often. */
 const MEASURE_EVERY_MS = 5;

@@ -105,6 +105,7 @@ test.each<[string, (number: number) => object]>([
   ["small schemas", numbered],
   ["texts of two bytes for each character", (number) => ({ schema: `€${number}`.padEnd(20_000) })],
   ["many empty values", (number) => ({ schema: `${number}`, ruleSet: { rules: Array.from({ length: 1_000 }, () => ({})) } })],
+  ["many different keys", (number) => ({ schema: "", ruleSet: Array.from({ length: 500 }, (_, at) => ({ [`k${number}-${at}`]: 0 })) })],
   [
     "many references",
     (number) => ({ schema: "", references: Array.from({ length: 100 }, (_, version) => ({ name: "a", subject: `${number}`, version })) }),

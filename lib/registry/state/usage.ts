@@ -77,19 +77,25 @@ export const MAKE_ROOM = 'Delete unused subjects permanently, or raise "memory.l
 
 /** Estimates the memory of a value that was parsed from JSON. One character outside ASCII can double the size of all its texts. */
 export function bytesOf(value: unknown): number {
-  let [count, length, width] = [0, 0, 1];
-  for (const pending = [value]; pending.length > 0; count++) {
+  let [bytes, length, width] = [0, 0, 1];
+  for (const pending = [value]; pending.length > 0; bytes += VALUE_BYTES) {
     const next = pending.pop();
     if (typeof next === "string") {
       length += next.length;
       if (/[\u0080-\uffff]/.test(next)) width = 2;
-    } else if (Array.isArray(next)) { for (const item of next) pending.push(item); }
-    else if (typeof next === "object" && next !== null) { for (const entry of Object.entries(next)) pending.push(...entry); }
+    } else if (typeof next === "object" && next !== null) {
+      const keys = Array.isArray(next) ? [] : Object.keys(next);
+      bytes += OBJECT_BYTES + keys.length * KEY_BYTES;
+      for (const member of [...keys, ...Object.values(next)]) pending.push(member);
+    }
   }
-  return count * VALUE_BYTES + length * width;
+  return bytes + length * width;
 }
 
 const VALUE_BYTES = 40;
+const OBJECT_BYTES = 48;
+/** The runtime creates a description of the object's shape for each new key. */
+const KEY_BYTES = 160;
 
 function addTo(sums: Map<string, number>, key: string, bytes: number): void {
   const sum = (sums.get(key) ?? 0) + bytes;

@@ -26,7 +26,7 @@ export class BadRequest extends Error {
   }
 }
 
-export const bodyTooLarge = () => new BadRequest(413, `The body is larger than ${BODY_BYTES_MAX} bytes: send several smaller requests`);
+export const bodyTooLarge = () => new BadRequest(413, "The body is too large: send several smaller requests");
 
 export interface RequestHead {
   readonly method: string;

@@ -4,7 +4,7 @@
  */
 import { type Peers, RaftPeers, sameVoters } from "../../controller/mod.ts";
 import type { Io } from "../../io/mod.ts";
-import { type LocalNode, PeerNetwork, type PeerNode } from "../../peers/mod.ts";
+import { type IncomingConnection, type LocalNode, PeerNetwork, type PeerNode } from "../../peers/mod.ts";
 import { type NodeId, uuidFromBytes, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Message } from "../../raft/mod.ts";
 import type { Machine } from "../machine.ts";
@@ -25,6 +25,26 @@ interface Node {
   readonly machine: Machine;
   readonly received: () => void;
   peers: RaftPeers | null;
+}
+
+/** Checks that a connection is closed before its replacement opens. Its late messages are too rare for `DeliveryCheck` to find. */
+class CheckedPeers extends RaftPeers {
+  readonly #world: World;
+  readonly #latest = new Map<NodeId, IncomingConnection>();
+
+  constructor(world: World, network: PeerNetwork) {
+    super(network);
+    this.#world = world;
+  }
+
+  override onOpen(connection: IncomingConnection): void {
+    const { nodeId: from } = connection;
+    if (this.#latest.get(from)?.socket.isClosed === false) {
+      this.#world.fail(`Node ${this.network.nodeId} has two open connections from node ${from}`);
+    }
+    this.#latest.set(from, connection);
+    super.onOpen(connection);
+  }
 }
 
 export class PeerConnections implements RaftNetwork, NodeIsolation {
@@ -59,7 +79,7 @@ export class PeerConnections implements RaftNetwork, NodeIsolation {
       clusterId: () => ZERO_UUID,
       voters: sameVoters(this.#voters.map(({ id }) => id)),
     };
-    const peers = node.peers = new RaftPeers(new PeerNetwork(io, local, this.#voters, this.#knobs.peers));
+    const peers = node.peers = new CheckedPeers(this.#world, new PeerNetwork(io, local, this.#voters, this.#knobs.peers));
     peers.network.start({ host: nameOf(id), port: PORT }).catch((error: unknown) => {
       if (owner.alive) this.#world.fail(`Node ${id} cannot listen for other nodes: ${String(error)}`);
     });

@@ -36,6 +36,8 @@ const BUDGET_MS_MAX = 3_600_000;
 const GRACE_MS = 1_000;
 /** Estimated memory of a request in progress, without its elements and strings. */
 const REQUEST_OVERHEAD_BYTES = 2048;
+/** Maximum number of array elements from a caller without any permission. Enough that a usual client gets its authorization errors. */
+const STRANGER_ELEMENTS_MAX = 2_000;
 
 type RouterLimits = Pick<BrokerLimits, "requestElementsMax" | "responseBytesMax">;
 
@@ -158,7 +160,8 @@ export class Router {
   /** Decodes a request. Returns null if the API or its version is not supported. @throws {DecodeError} */
   #open(frame: Piece, origin: Origin): ActiveRequest | null {
     const reader = new Reader(frame.bytes);
-    reader.requestElementsMax = this.#elementsMax;
+    const isStranger = frame.bytes.length > STRANGER_ELEMENTS_MAX && !this.services.authorizer.hasAnyPermission(origin.info.principal);
+    reader.requestElementsMax = isStranger ? STRANGER_ELEMENTS_MAX : this.#elementsMax;
     const { apiKey, apiVersion, correlationId } = readRequestPrefix(reader);
     origin.latestApiKey = apiKey;
     const route = this.#routes[apiKey];

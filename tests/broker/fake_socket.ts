@@ -1,6 +1,6 @@
 /** A simulated socket, clock and commit queue, to test connections step by step. */
 import type { AnyHandler } from "../../lib/broker/handler.ts";
-import { type BrokerLimits, KafkaServer, PeerLog, Quotas, type Services } from "../../lib/broker/mod.ts";
+import { Authorizer, type BrokerLimits, KafkaServer, PeerLog, Quotas, type Services } from "../../lib/broker/mod.ts";
 import { NodeSettings } from "../../lib/config/mod.ts";
 import { createDeadlines, type Io, type Socket, type SocketHandler } from "../../lib/io/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
@@ -94,7 +94,7 @@ export interface FakePort {
   connect(host?: string): FakeSocket;
 }
 
-export function fakePort(handlers: readonly AnyHandler[], limits: Partial<BrokerLimits> = {}): FakePort {
+export function fakePort(handlers: readonly AnyHandler[], limits: Partial<BrokerLimits> = {}, config = new NodeSettings()): FakePort {
   const time = new ManualTime();
   const backpressure = new FakeBackpressure();
   const fatal: string[] = [];
@@ -116,13 +116,14 @@ export function fakePort(handlers: readonly AnyHandler[], limits: Partial<Broker
       listenHttp: () => Promise.reject(new Error("not used in this test")),
     },
   };
-  const settings = new NodeSettings().values;
+  const settings = config.values;
   const access = new AccessState();
   const controller = { image: { features: new Map(), index: 1, access } } as unknown as Services["controller"];
   const services = {
     io,
     settings,
     controller,
+    authorizer: new Authorizer(time.clock, controller, settings),
     quotas: new Quotas(time.clock, controller, settings),
     storage: { backpressure },
   } as unknown as Services;

@@ -5,6 +5,7 @@ import { NodeSettings } from "../../lib/config/mod.ts";
 import type { Io, Socket } from "../../lib/io/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
 import { FakeBackpressure } from "./fake_socket.ts";
+import { NO_ACLS } from "../support/no_acls.ts";
 import { NO_QUOTAS } from "../support/no_quotas.ts";
 
 export interface TestPort extends AsyncDisposable {
@@ -24,6 +25,7 @@ export async function openPort(handlers: readonly AnyHandler[], limits: Partial<
     io,
     settings: new NodeSettings().values,
     controller: { image: { features: new Map([["metadata.version", 29], ["group.version", 0]]), index: 7 } },
+    authorizer: NO_ACLS,
     quotas: NO_QUOTAS,
     storage: { backpressure: new FakeBackpressure() },
   };

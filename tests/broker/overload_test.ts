@@ -141,6 +141,50 @@ describe("a node of 512 MiB", () => {
   });
 });
 
+test("a caller without any permission may name only a few resources in a request", () => {
+  const config = new NodeSettings(new Map([["authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"]]));
+  const { connect, access } = fakePort([metadata], {}, config);
+  const isAnswered = (topics: number) => {
+    const socket = connect();
+    socket.deliver(metadataRequest(topics, 10));
+    return !socket.isClosed && socket.writtenBytes > 0;
+  };
+  const acl = { resourceType: "topic", resourceName: "t", patternType: "literal", host: "*", operation: "write" } as const;
+  const add = (principal: string, permission: "allow" | "deny") =>
+    access.replay({ type: "aclChanged", acl: { ...acl, principal, permission }, isPresent: true });
+  add("User:other", "allow");
+  add("User:ANONYMOUS", "deny");
+  expect([isAnswered(2_000), isAnswered(2_001)]).toEqual([true, false]);
+  add("User:ANONYMOUS", "allow");
+  expect(isAnswered(2_001)).toBe(true);
+});
+
+test("large requests take turns, also after their clients have left, and small ones pass", async () => {
+  const running: (() => void)[] = [];
+  const waiting = handler({
+    ...metadata,
+    handle: (request, context) => new Promise<void>((resolve) => running.push(resolve)).then(() => metadata.handle(request, context)),
+  });
+  const { connect, time } = fakePort([waiting]);
+  const sockets = [connect(), connect(), connect()];
+  for (const socket of sockets) socket.deliver(metadataRequest(30_000, 10));
+  sockets[0]!.destroy();
+  const runningAfter = async (ms: number) => {
+    await time.settle();
+    time.advance(ms);
+    await time.settle();
+    return running.length;
+  };
+  expect(await runningAfter(300)).toBe(1);
+  running[0]!();
+  // The pause is as long as the work.
+  expect([await runningAfter(290), await runningAfter(20)]).toEqual([1, 2]);
+  connect().deliver(metadataRequest(1, 10));
+  expect(running.length).toBe(3);
+  // A request that only waits does not hold the others back for long.
+  expect([await runningAfter(1_000), await runningAfter(1_000)]).toEqual([3, 4]);
+});
+
 describe("when nothing else frees memory, the clients that hold most are closed:", () => {
   const limits = { inFlightBytesSoft: MIB, inFlightBytesHard: 4 * MIB };
 

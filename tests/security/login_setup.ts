@@ -3,7 +3,7 @@ import { anyone } from "../../lib/broker/security/access/rules.ts";
 import { apiVersions } from "../../lib/broker/handlers/api_versions.ts";
 import { saslAuthenticate } from "../../lib/broker/handlers/sasl_authenticate.ts";
 import { saslHandshake } from "../../lib/broker/handlers/sasl_handshake.ts";
-import { handler, KafkaServer, Logins, passwordChanges, PeerLog, Quotas, type Services } from "../../lib/broker/mod.ts";
+import { Authorizer, handler, KafkaServer, Logins, passwordChanges, PeerLog, Quotas, type Services } from "../../lib/broker/mod.ts";
 import { loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { createDeadlines, type Io, type Socket, type SocketHandler } from "../../lib/io/mod.ts";
 import { createRealIo } from "../../lib/io/real/mod.ts";
@@ -82,6 +82,7 @@ export class LoginPort {
       controller,
       settings: config.values,
       logins: this.logins,
+      authorizer: new Authorizer(clock, controller, config.values),
       quotas: new Quotas(clock, controller, config.values),
       storage: { backpressure: new FakeBackpressure() },
     } as unknown as Services;

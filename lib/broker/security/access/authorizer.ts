@@ -2,7 +2,7 @@
 import type { BrokerSettings } from "../../../config/mod.ts";
 import type { Controller } from "../../../controller/types.ts";
 import type { Clock } from "../../../io/mod.ts";
-import { type AclOperation, CLUSTER_RESOURCE, type ResourceType } from "../../../protocol/mod.ts";
+import { type AclOperation, ALL_USERS, CLUSTER_RESOURCE, type ResourceType } from "../../../protocol/mod.ts";
 import {
   type AccessDecision,
   type AccessImage,
@@ -35,6 +35,8 @@ export class Authorizer {
   /** Decisions for `#image` at `#revision`, by principal, host and resource name. A combined key would take several times as long. */
   readonly #decisions = new Map<string, Map<string, Map<string | null, readonly Decided[]>>>();
   #count = 0;
+  /** The principals that an ACL allows something. Null until first use. */
+  #allowed: ReadonlySet<string> | null = null;
   #image: AccessImage | null = null;
   #revision = 0;
 
@@ -90,20 +92,39 @@ export class Authorizer {
     return reason === "super-user" || (this.isOn && !this.#settings.authorizerLogOnly && isAllowed && reason === "acl");
   }
 
+  /** Returns false if the settings and the ACLs allow a principal nothing at all. */
+  hasAnyPermission(principal: string): boolean {
+    const { superUsers, allowsWithoutAcls } = this.#rules;
+    if (!this.isOn || this.#settings.authorizerLogOnly || allowsWithoutAcls || superUsers.has(principal)) return true;
+    const access = this.#currentAcls();
+    this.#allowed ??= new Set(Iterator.from(access.acls()).filter(({ permission }) => permission === "allow").map((acl) => acl.principal));
+    return this.#allowed.has(principal) || this.#allowed.has(ALL_USERS);
+  }
+
   /** Returns the decision of the ACLs with its reason, also if they are not enforced. */
   decide(request: AccessRequest): AccessDecision {
     return authorize(this.#controller.image.access, this.#rules, request);
   }
 
+  /** Empties the caches if the ACLs have changed. */
+  #currentAcls(): AccessImage {
+    const { access } = this.#controller.image;
+    if (access === this.#image && access.revision === this.#revision) return access;
+    this.#forgetDecisions();
+    this.#allowed = null;
+    this.#revision = access.revision;
+    return this.#image = access;
+  }
+
+  #forgetDecisions(): void {
+    this.#decisions.clear();
+    this.#count = 0;
+  }
+
   /** @param resourceName null for any resource. */
   #cached({ principal, remote: { host } }: Caller, operation: AclOperation, resourceType: ResourceType, resourceName: string | null) {
-    const { access } = this.#controller.image;
-    if (access !== this.#image || access.revision !== this.#revision || this.#count >= DECISIONS_MAX) {
-      this.#decisions.clear();
-      this.#count = 0;
-      this.#image = access;
-      this.#revision = access.revision;
-    }
+    const access = this.#currentAcls();
+    if (this.#count >= DECISIONS_MAX) this.#forgetDecisions();
     const known = this.#decisions.get(principal)?.get(host)?.get(resourceName) ?? [];
     for (const one of known) if (one.operation === operation && one.resourceType === resourceType) return one.isAllowed;
     const request = { principal, host, operation, resourceType };

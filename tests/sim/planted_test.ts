@@ -12,6 +12,11 @@ test("every planted bug has a unique name, and its line occurs exactly once in t
   expect(new Set(bugs.map(({ name }) => name)).size).toBe(bugs.length);
 });
 
+test("every planted bug leaves valid syntax", async () => {
+  const transpiler = new Bun.Transpiler({ loader: "ts" });
+  for (const bug of bugs) for (const { text } of await wrongTexts(bug)) expect(() => transpiler.scan(text), bug.name).not.toThrow();
+});
+
 test("wrongText() refuses a bug whose line is missing, occurs twice or is not changed", async () => {
   const bug: PlantedBug = { name: "x", tier: "raft", file: "lib/sim/tiers.ts", line: "TIERS", wrong: "y" };
   expect(await wrongText(bug)).toContain("const y:");

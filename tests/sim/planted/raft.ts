@@ -38,7 +38,7 @@ export const PLANTED: readonly PlantedBug[] = [
     tier,
     file: CORE,
     line: "else if (!this.#hasLeaderContact(now) && this.#mayLead(this.#log, now))",
-    wrong: "else if (this.#mayLead(this.#log, now))",
+    wrong: "else if (this.#mayLead(this.#log, now)) this.#campaign(now);",
   },
   {
     name: "a vote is sent before it is durable",
@@ -66,7 +66,7 @@ export const PLANTED: readonly PlantedBug[] = [
     tier,
     file: CORE,
     line: "else this.#preCampaign(now);",
-    wrong: "else if (this.#mayLead(this.#log, now))",
+    wrong: "else if (this.#mayLead(this.#log, now)) this.#campaign(now);",
   },
   {
     name: "votes of an older term are counted",

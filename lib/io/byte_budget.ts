@@ -12,6 +12,8 @@ import { invariant } from "../invariant.ts";
 
 /** Total size of the requests that may be finished above the soft limit at the same time, as a fraction of `resumeBytes`. */
 const EXEMPT_SHARE = 1 / 2;
+/** A reader gets a whole chunk, however short its request is. So the number of such requests is limited too. */
+const EXEMPT_READERS_MAX = 16;
 
 export interface ByteBudgetLimits {
   /** Soft limit: connections stop reading while more request bytes than this are in memory. */
@@ -125,6 +127,13 @@ export class ByteBudget {
     this.#wake();
   }
 
+  /** Lets other readers go ahead of an exempt one that is slow. It may still finish its request. */
+  passOver(reader: ByteReader): void {
+    this.#exemptBytes -= this.#exempt.get(reader)!;
+    this.#exempt.set(reader, 0);
+    this.#wake();
+  }
+
   /** Removes a reader from the queue, and ends its exemption. */
   forget(reader: ByteReader): void {
     this.#dequeue(reader);
@@ -148,9 +157,10 @@ export class ByteBudget {
     while (this.#queue.size > 0 && this.#held <= resumeBytes) {
       const reader = this.#next ??= this.#nextReader();
       if (this.#held + this.#partial > resumeBytes) {
-        if (this.#exempt.size > 0 && this.#exemptBytes + reader.frameBytes > resumeBytes * EXEMPT_SHARE) return;
-        this.#exempt.set(reader, reader.frameBytes);
-        this.#exemptBytes += reader.frameBytes;
+        const bytes = Math.max(reader.frameBytes, Math.floor(resumeBytes * EXEMPT_SHARE / EXEMPT_READERS_MAX));
+        if (this.#exemptBytes > 0 && this.#exemptBytes + bytes > resumeBytes * EXEMPT_SHARE) return;
+        this.#exempt.set(reader, bytes);
+        this.#exemptBytes += bytes;
       }
       this.#dequeue(reader);
       reader.onRoom();

@@ -187,7 +187,7 @@ describe("Connection", () => {
     expectNothingHeld(broker, desk);
   });
 
-  test("clients with incomplete requests do not block clients with complete ones, and are closed if others need the memory", async () => {
+  test("clients with incomplete requests do not block clients with complete ones, and are passed over if others need the memory", async () => {
     const { time, ...broker } = port({ inFlightBytesSoft: 100_000, inFlightBytesResume: 60_000, inFlightBytesHard: 4_000_000 });
     const stuck = Array.from({ length: 5 }, () => broker.connect());
     const large = echoRequest(1, "now", { paddingBytes: 200_000 });
@@ -212,8 +212,14 @@ describe("Connection", () => {
     inParts.deliver(large.subarray(70_000));
     await time.settle();
     expect(repliesOf(inParts).length).toBe(1);
-    expect(stuck.filter(({ isClosed }) => isClosed).length).toBeGreaterThan(2);
-    expect(broker.lines.join()).toContain("while other clients waited for its memory");
+    // They may only have had a long pause.
+    stuck[1]!.deliver(large.subarray(70_000));
+    expect([repliesOf(stuck[1]!).length, broker.lines]).toEqual([1, []]);
+    for (let second = 0; second < 80; second++) {
+      time.advance(1_000);
+      await time.settle();
+    }
+    expect(stuck.map(({ isClosed }) => isClosed)).toEqual([true, false, true, true, true]);
   });
 
   describe("while incomplete requests fill the memory,", () => {
@@ -252,7 +258,8 @@ describe("Connection", () => {
       await time.settle();
       expect([prompt.isPaused, other.isPaused]).toEqual([false, true]);
       time.advance(200);
-      expect(prompt.isClosed).toBe(false);
+      await time.settle();
+      expect([prompt.isClosed, other.isPaused]).toEqual([false, true]);
     });
   });
 

@@ -108,7 +108,7 @@ describe("a node of 512 MiB", () => {
     for (const socket of sockets) socket.deliver(chunk);
     await time.settle();
     expect(sockets.filter(({ isClosed, isPaused }) => isClosed || !isPaused)).toEqual([]);
-    expect(desk.parked.length).toBeLessThan(20_000);
+    expect(desk.parked.length).toBeLessThan(7_000);
     expect(server.stats.connectionBytes).toBeLessThan(96 * MIB);
     // Each connection has a request in progress, so none waits for the others.
     expect(new Set(desk.contexts.map(({ connection }) => connection.id)).size).toBe(900);

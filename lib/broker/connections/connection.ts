@@ -106,7 +106,7 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   #frameTimer: TimerHandle | null = null;
   /** Timer that closes the connection if the client does not read its replies. Null unless replies are waiting for the client. */
   #drainTimer: TimerHandle | null = null;
-  /** Timer that disconnects a client that is slow to finish sending a request while other connections are waiting for memory. */
+  /** Timer that passes over a client that is slow to finish sending a request while other connections are waiting for memory. */
   #contendedTimer: TimerHandle | null = null;
   /** Timer that resumes reading after a quota was exceeded. */
   #throttleTimer: TimerHandle | null = null;
@@ -239,7 +239,8 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   shouldStop(): boolean {
     const { apiKey } = this.#frames;
     return this.#isClosed || this.#isDraining || this.replies.unanswered >= this.#shared.limits.requestsInFlightMax ||
-      this.replies.unsentBytes > this.#unsentBytesMax || this.replies.inProgressBytes > this.#shared.memory.inProgressBytesMax ||
+      this.replies.unsentBytes > this.#unsentBytesMax ||
+      this.#shared.memory.exceedsPart(this.replies.unanswered, this.replies.inProgressBytes) ||
       (apiKey !== null &&
         (!this.#shared.router.mayStart(apiKey, this.frameBytes, this) || this.#isThrottled(apiKey) ||
           this.#shared.turnLimit.mustWait(this)));
@@ -333,9 +334,14 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   #reportMemory(): void {
     if (this.#isClosed) return;
     const { clientId, clientSoftwareName, clientSoftwareVersion } = this.info;
-    const { inProgressBytes, waitingBytes } = this.replies;
+    const { unanswered, inProgressBytes, waitingBytes } = this.replies;
     const nameBytes = (clientId?.length ?? 0) + clientSoftwareName.length + clientSoftwareVersion.length;
-    this.#shared.memory.update(this.#holding, this.#frames.heldBytes + inProgressBytes + waitingBytes + nameBytes, inProgressBytes);
+    this.#shared.memory.update(
+      this.#holding,
+      this.#frames.heldBytes + inProgressBytes + waitingBytes + nameBytes,
+      unanswered,
+      inProgressBytes,
+    );
   }
 
   #closeOn(error: unknown): void {
@@ -496,7 +502,7 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   }
 
   /**
-   * Starts a timer that disconnects the client if it is slow to finish sending a request while other connections are waiting for memory.
+   * Starts a timer that lets other connections go ahead if this client is slow to finish a request for which it has got memory.
    */
   #watchExemption(): void {
     const { io, limits, budget } = this.#shared;
@@ -512,10 +518,7 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
       const read = this.#frames.bytesRead - before;
       if (!budget.isExempt(this) || !this.#frames.isMidFrame) return;
       if (read >= limits.contendedBytesMin || !budget.hasLine) return this.#watchExemption();
-      this.abort(
-        "tooSlow",
-        `only ${read} bytes of a request arrived within ${limits.contendedWindowMs} ms, while other clients waited for its memory`,
-      );
+      budget.passOver(this);
     });
   }
 

@@ -5,6 +5,10 @@
 
 /** Requests in progress may use this fraction of the memory before a connection is held to its part of it. */
 const IN_PROGRESS_SHARE = 1 / 6;
+/** While more requests than this are in progress, each connection may have only a few. Completing them all would make turns long. */
+const REQUESTS_TOTAL = 2_048;
+/** As many as an idempotent producer sends at once. */
+const REQUESTS_SCARCE = 5;
 /** Connections are closed until this fraction of the memory is in use, so that the next bytes do not close another one. */
 const RELIEVED_SHARE = 7 / 8;
 /** A connection has two socket buffers, and Linux doubles the size that a program sets. */
@@ -24,6 +28,8 @@ export interface MemoryHolder {
 /** The memory of one connection. */
 export interface Holding {
   readonly holder: MemoryHolder;
+  /** Number of requests in progress. */
+  requests: number;
   /** Received bytes that are not handled yet, requests in progress, and unsent replies without their records. */
   bytes: number;
   /** The part of `bytes` that belongs to requests in progress. */
@@ -34,6 +40,7 @@ export class ConnectionMemory {
   readonly #limitBytes: number;
   readonly #holdings = new Set<Holding>();
   #usedBytes = 0;
+  #requests = 0;
   #inProgressBytes = 0;
   /** The socket buffers are sized for this many connections. A power of two. */
   #sizedFor = 1;
@@ -47,14 +54,15 @@ export class ConnectionMemory {
     return this.#usedBytes;
   }
 
-  /** Memory that the requests in progress of one connection may use before its next request must wait. */
-  get inProgressBytesMax(): number {
+  /** Returns whether a connection with these requests in progress must complete some before it starts another one. */
+  exceedsPart(requests: number, bytes: number): boolean {
     const totalMax = this.#limitBytes * IN_PROGRESS_SHARE;
-    return this.#inProgressBytes <= totalMax ? totalMax : totalMax / this.#holdings.size;
+    const bytesMax = this.#inProgressBytes <= totalMax ? totalMax : totalMax / this.#holdings.size;
+    return bytes > bytesMax || (requests >= REQUESTS_SCARCE && this.#requests > REQUESTS_TOTAL);
   }
 
   add(holder: MemoryHolder): Holding {
-    const holding = { holder, bytes: 0, inProgressBytes: 0 };
+    const holding = { holder, requests: 0, bytes: 0, inProgressBytes: 0 };
     this.#holdings.add(holding);
     if (this.#holdings.size > this.#sizedFor) this.#resizeBuffers(this.#sizedFor * 2);
     if (this.#bufferBytes < Infinity) holder.limitBuffers(this.#bufferBytes);
@@ -62,13 +70,15 @@ export class ConnectionMemory {
   }
 
   remove(holding: Holding): void {
-    this.update(holding, 0, 0);
+    this.update(holding, 0, 0, 0);
     this.#holdings.delete(holding);
     if (this.#sizedFor > 1 && this.#holdings.size * 4 <= this.#sizedFor) this.#resizeBuffers(this.#sizedFor / 2);
   }
 
   /** Notes what a connection holds now. If the total exceeds the limit, closes the connections that hold most. */
-  update(holding: Holding, bytes: number, inProgressBytes: number): void {
+  update(holding: Holding, bytes: number, requests: number, inProgressBytes: number): void {
+    this.#requests += requests - holding.requests;
+    holding.requests = requests;
     this.#usedBytes += bytes - holding.bytes;
     this.#inProgressBytes += inProgressBytes - holding.inProgressBytes;
     holding.bytes = bytes;

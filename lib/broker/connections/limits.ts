@@ -41,7 +41,7 @@ export interface BrokerLimits {
   readonly frameWindowMs: number;
   readonly frameBytesPerWindowMin: number;
   /**
-   * Interval in which a client that is partway through a request must send at least `contendedBytesMin` bytes, or be disconnected.
+   * Interval in which a client that is partway through a request must send at least `contendedBytesMin` bytes, or be passed over.
    * Applies only while other connections are waiting for memory.
    */
   readonly contendedWindowMs: number;

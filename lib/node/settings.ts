@@ -100,7 +100,7 @@ const requestBytesSoft = ({ queuedMaxRequestBytes }: BrokerSettings): number =>
 /** Memory of the node for each Kafka connection that it accepts. One with TLS needs about half of this while it is idle. */
 const BYTES_PER_CONNECTION = 128 * 1024;
 /** Memory of the node for each array element that a request may have, and for each partition in the fetch sessions. */
-const BYTES_PER_ELEMENT = 8 * 1024;
+const BYTES_PER_ELEMENT = 16 * 1024;
 /** The largest request with records and the largest response, as a fraction of the node's memory. */
 const FRAME_SHARE = 1 / 16;
 /** The largest request without records, as a fraction of the node's memory. */

@@ -118,7 +118,7 @@ describe("a node of 512 MiB", () => {
     const { connect } = port({ ...SMALL_NODE, acceptsPerSecondMax: 1_000 });
     const first = connect();
     expect(first.bufferBytes).toBe(Infinity);
-    const others = Array.from({ length: 999 }, () => connect());
+    const others = Array.from({ length: 499 }, () => connect());
     expect(new Set([first, ...others].map(({ bufferBytes }) => bufferBytes))).toEqual(new Set([24 * 1024]));
     for (const socket of others) socket.destroy();
     expect(first.bufferBytes).toBe(Infinity);
@@ -131,11 +131,11 @@ describe("a node of 512 MiB", () => {
       new DataView(head.buffer).setInt32(0, length);
       connect().deliver(head);
     }
-    connect().deliver(metadataRequest(70_000, 10));
+    connect().deliver(metadataRequest(33_000, 10));
     expect(lines).toEqual([
       expect.stringContaining("8 to 33554432 are accepted"),
       expect.stringContaining('this node accepts 4194304: split the request, or raise "memory.limit.bytes"'),
-      expect.stringContaining("more than 65536 array elements"),
+      expect.stringContaining("more than 32768 array elements"),
     ]);
     expect([server.stats.connections, server.stats.buffers.pieces]).toEqual([0, 0]);
   });
@@ -144,9 +144,9 @@ describe("a node of 512 MiB", () => {
 test("a caller without any permission may name only a few resources in a request", () => {
   const config = new NodeSettings(new Map([["authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"]]));
   const { connect, access } = fakePort([metadata], {}, config);
-  const isAnswered = (topics: number) => {
+  const isAnswered = (topics: number, nameLength = 10) => {
     const socket = connect();
-    socket.deliver(metadataRequest(topics, 10));
+    socket.deliver(metadataRequest(topics, nameLength));
     return !socket.isClosed && socket.writtenBytes > 0;
   };
   const acl = { resourceType: "topic", resourceName: "t", patternType: "literal", host: "*", operation: "write" } as const;
@@ -154,9 +154,9 @@ test("a caller without any permission may name only a few resources in a request
     access.replay({ type: "aclChanged", acl: { ...acl, principal, permission }, isPresent: true });
   add("User:other", "allow");
   add("User:ANONYMOUS", "deny");
-  expect([isAnswered(2_000), isAnswered(2_001)]).toEqual([true, false]);
+  expect([isAnswered(2_000), isAnswered(2_001), isAnswered(1_000, 600)]).toEqual([true, false, false]);
   add("User:ANONYMOUS", "allow");
-  expect(isAnswered(2_001)).toBe(true);
+  expect([isAnswered(2_001), isAnswered(1_000, 600)]).toEqual([true, true]);
 });
 
 test("large requests take turns, also after their clients have left, and small ones pass", async () => {

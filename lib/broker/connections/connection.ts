@@ -34,6 +34,8 @@ import type { TurnLimit } from "./turn_limit.ts";
 
 /** A throttled connection checks this often whether its quota has been raised. */
 const THROTTLE_CHECK_MS = 1_000;
+/** Maximum size of a request without records from a caller without any permission. */
+const STRANGER_FRAME_BYTES_MAX = 512 * 1024;
 
 /** Dependencies and limits that all connections of a broker share. */
 export interface SharedResources {
@@ -224,9 +226,14 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
 
   onHead(apiKey: number, length: number): void {
     const { limits: { plainFrameBytesMax }, router } = this.#shared;
-    if (length <= plainFrameBytesMax || router.appendsRecords(apiKey)) return;
-    const advice = 'split the request, or raise "memory.limit.bytes"';
-    this.abort("badFrame", `a request without records has ${length} bytes, but this node accepts ${plainFrameBytesMax}: ${advice}`);
+    if (length <= Math.min(plainFrameBytesMax, STRANGER_FRAME_BYTES_MAX) || router.appendsRecords(apiKey)) return;
+    const { principal } = this.info;
+    const size = `a request without records has ${length} bytes`;
+    if (length > plainFrameBytesMax) {
+      this.abort("badFrame", `${size}, but this node accepts ${plainFrameBytesMax}: split the request, or raise "memory.limit.bytes"`);
+    } else if (this.earlyBytesMax === undefined && !router.services.authorizer.hasAnyPermission(principal)) {
+      this.abort("badFrame", `${size}, but ${principal} has no permission at all: add an ACL`);
+    }
   }
 
   onFrame(frame: Piece): void {
@@ -336,9 +343,10 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
     const { clientId, clientSoftwareName, clientSoftwareVersion } = this.info;
     const { unanswered, inProgressBytes, waitingBytes } = this.replies;
     const nameBytes = (clientId?.length ?? 0) + clientSoftwareName.length + clientSoftwareVersion.length;
+    const bufferedBytes = this.#frames.heldBytes + (this.#socket.bufferedBytes ?? 0);
     this.#shared.memory.update(
       this.#holding,
-      this.#frames.heldBytes + inProgressBytes + waitingBytes + nameBytes,
+      bufferedBytes + inProgressBytes + waitingBytes + nameBytes,
       unanswered,
       inProgressBytes,
     );

@@ -11,12 +11,12 @@ const REQUESTS_TOTAL = 2_048;
 const REQUESTS_SCARCE = 5;
 /** Connections are closed until this fraction of the memory is in use, so that the next bytes do not close another one. */
 const RELIEVED_SHARE = 7 / 8;
-/** A connection has two socket buffers, and Linux doubles the size that a program sets. */
-const BUFFERS_PER_CONNECTION = 4;
+/** Linux doubles the size of both socket buffers. The connection can hold one chunk of that size, and its TLS layer another one. */
+const BUFFERS_PER_CONNECTION = 8;
 /** Smaller socket buffers would hardly carry any data. */
 const BUFFER_BYTES_MIN = 16 * 1024;
 /** If a socket buffer may have this size, the system chooses the size itself. */
-const AUTOMATIC_BUFFER_BYTES = 1024 * 1024;
+const AUTOMATIC_BUFFER_BYTES = 512 * 1024;
 
 export interface MemoryHolder {
   /** Limits each of the socket's two buffers. Infinity lets the system choose. */

@@ -24,9 +24,14 @@ export class AccessState implements AccessImage {
   }
 
   aclsOf(type: ResourceType, name: string): readonly Acl[] {
-    const keys = [...new Set([name, WILDCARD])].map((literal) => patternKey(type, "literal", literal));
-    for (const length of this.#prefixLengths) if (length <= name.length) keys.push(patternKey(type, "prefixed", name.slice(0, length)));
-    return keys.flatMap((key) => [...this.#acls.get(key)?.values() ?? []]);
+    const found: Acl[] = [];
+    const add = (patternType: Acl["patternType"], pattern: string): void => {
+      this.#acls.get(patternKey(type, patternType, pattern))?.forEach((acl) => found.push(acl));
+    };
+    add("literal", name);
+    if (name !== WILDCARD) add("literal", WILDCARD);
+    for (const length of this.#prefixLengths) if (length <= name.length) add("prefixed", name.slice(0, length));
+    return found;
   }
 
   replay(record: AccessRecord): void {

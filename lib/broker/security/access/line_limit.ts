@@ -31,8 +31,11 @@ export class LineLimit {
       this.#counts.clear();
       this.#lines = 0;
     }
-    const [equal = 0, ofClient = 0] = [content === undefined ? 0 : this.#counts.get(content), this.#counts.get(client)];
-    if (equal >= EQUAL_LINES_MAX || ofClient >= LINES_OF_CLIENT_MAX || this.#lines >= LINES_MAX) {
+    const ofClient = this.#counts.get(client) ?? 0;
+    const isFull = ofClient >= LINES_OF_CLIENT_MAX || this.#lines >= LINES_MAX;
+    // Looking up a long text is most of the work of a dropped line.
+    const equal = isFull || content === undefined ? 0 : this.#counts.get(content) ?? 0;
+    if (isFull || equal >= EQUAL_LINES_MAX) {
       this.#suppressed++;
       return null;
     }

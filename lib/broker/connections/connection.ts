@@ -36,6 +36,8 @@ import type { TurnLimit } from "./turn_limit.ts";
 const THROTTLE_CHECK_MS = 1_000;
 /** Maximum size of a request without records from a caller without any permission. */
 const STRANGER_FRAME_BYTES_MAX = 512 * 1024;
+/** Replies report their memory in steps of this size, because a report for each small one costs too much. */
+const REPORT_STEP_BYTES = 8 * 1024;
 
 /** Dependencies and limits that all connections of a broker share. */
 export interface SharedResources {
@@ -91,6 +93,8 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   #newRequests = 0;
   #answeredBytes = 0;
   #latestChunkBytes = 0;
+  /** Memory of requests and replies at the latest `#reportMemory`. */
+  #reportedReplyBytes = 0;
   /** Null on a listener without SASL. */
   readonly #login: ConnectionLogin | null;
   /** Set until the principal has been taken from the TLS session. */
@@ -342,6 +346,7 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
     if (this.#isClosed) return;
     const { clientId, clientSoftwareName, clientSoftwareVersion } = this.info;
     const { unanswered, inProgressBytes, waitingBytes } = this.replies;
+    this.#reportedReplyBytes = inProgressBytes + waitingBytes;
     const nameBytes = (clientId?.length ?? 0) + clientSoftwareName.length + clientSoftwareVersion.length;
     const bufferedBytes = this.#frames.heldBytes + (this.#socket.bufferedBytes ?? 0);
     this.#shared.memory.update(
@@ -420,7 +425,8 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   }
 
   #onProgress(): void {
-    this.#reportMemory();
+    const replyBytes = this.replies.inProgressBytes + this.replies.waitingBytes;
+    if (replyBytes === 0 || Math.abs(replyBytes - this.#reportedReplyBytes) >= REPORT_STEP_BYTES) this.#reportMemory();
     if (this.#isClosed) return;
     if (this.#isDraining) return this.#closeWhenDrained();
     // The idle timeout starts after the last reply: the duration of a request is not idle time.

@@ -38,6 +38,7 @@ export interface Holding {
 
 export class ConnectionMemory {
   readonly #limitBytes: number;
+  readonly #inProgressBytesMax: number;
   readonly #holdings = new Set<Holding>();
   #usedBytes = 0;
   #requests = 0;
@@ -48,6 +49,7 @@ export class ConnectionMemory {
 
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
+    this.#inProgressBytesMax = limitBytes * IN_PROGRESS_SHARE;
   }
 
   get usedBytes(): number {
@@ -56,7 +58,7 @@ export class ConnectionMemory {
 
   /** Returns whether a connection with these requests in progress must complete some before it starts another one. */
   exceedsPart(requests: number, bytes: number): boolean {
-    const totalMax = this.#limitBytes * IN_PROGRESS_SHARE;
+    const totalMax = this.#inProgressBytesMax;
     const bytesMax = this.#inProgressBytes <= totalMax ? totalMax : totalMax / this.#holdings.size;
     return bytes > bytesMax || (requests >= REQUESTS_SCARCE && this.#requests > REQUESTS_TOTAL);
   }

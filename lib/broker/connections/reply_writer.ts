@@ -178,7 +178,7 @@ class Slot implements ReplySlot, BufferRef {
 
   answer(chunks: readonly Uint8Array[], bufferRefs: readonly BufferRef[]): void {
     this.chunks = chunks;
-    this.bufferRefs = [...bufferRefs, this];
+    this.bufferRefs = bufferRefs.length === 0 ? [this] : [...bufferRefs, this];
     for (const chunk of chunks) if (bufferRefs.length === 0 || this.#isEncoded(chunk)) this.#replyBytes += chunk.length;
     this.#writer.answeredBytes += this.#replyBytes;
     this.#writer.waitingBytes += this.#replyBytes + REPLY_OVERHEAD_BYTES;

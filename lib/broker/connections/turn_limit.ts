@@ -36,8 +36,8 @@ export class TurnLimit {
       this.#isMeasuring = true;
       this.#io.timers.soon(this.#onTurnEnded);
     }
-    const turnMsMax = connection.isLight ? this.#turnMsMax : this.#turnMsMax * HEAVY_SHARE;
-    if (!this.#isMeasuring || now - this.#startedAt < turnMsMax) return false;
+    const turnMs = this.#isMeasuring ? now - this.#startedAt : 0;
+    if (turnMs < this.#turnMsMax * HEAVY_SHARE || (turnMs < this.#turnMsMax && connection.isLight)) return false;
     this.#deferred.add(connection);
     return true;
   }

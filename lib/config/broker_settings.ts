@@ -381,7 +381,7 @@ const writeAheadLog = [
 
 const memory = [
   long("memory.limit.bytes", -1, "Memory that the node may use; -1 is the limit of its container, or else the memory of the machine", {
-    form: { accepted: "-1, or at least 100000000", matches: /^(?:-1|[1-9]\d{8,})$/ },
+    form: { accepted: "-1, or at least 50000000", matches: /^(?:-1|[5-9]\d{7}|[1-9]\d{8,})$/ },
     ...own,
   }),
   long(

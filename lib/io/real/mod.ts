@@ -9,7 +9,7 @@ import { collectGarbage, GarbageRelief, type MemoryLimits } from "./garbage.ts";
 import { IdleMemory } from "./idle_memory.ts";
 import { createRealNet } from "./net.ts";
 import { processMeter } from "./process.ts";
-import { isBun } from "./runtime.ts";
+import { deno, isBun } from "./runtime.ts";
 
 export { realClock };
 
@@ -29,7 +29,8 @@ export interface RealIoOptions {
 
 export function createRealIo({ onFatal, residentSoftLimitBytes = 0, memoryLimitBytes }: RealIoOptions): Io {
   const deadlines = createDeadlines(realClock, realTimers);
-  const memoryBytes = process.constrainedMemory() || Infinity;
+  // Deno would ask for a further permission.
+  const memoryBytes = deno === undefined && process.constrainedMemory() || Infinity;
   const limits = { limitBytes: memoryLimitBytes ?? memoryBytes, softLimitBytes: residentSoftLimitBytes };
   const relief = residentSoftLimitBytes === 0 || !isBun ? null : memoryRelief(limits);
   const direct = new DirectBuffers();

@@ -6,7 +6,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "the authorizer keeps its decisions after a change of the ACLs",
     tier: "access",
     file: "lib/broker/security/access/authorizer.ts",
-    line: " || access.revision !== this.#revision",
+    line: " && access.revision === this.#revision",
     wrong: "",
     seedsMax: 20,
   },

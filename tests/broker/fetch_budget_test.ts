@@ -105,3 +105,17 @@ test("FetchBudget reserves a whole batch for a fetch that asks for one byte", ()
   const grants = Array.from({ length: 100 }, () => budget.tryTake(1, {}, MIB));
   expect(grants.filter((bytes) => bytes > 0)).toEqual(Array(12).fill(1));
 });
+
+test("FetchBudget ends the wait of a fetch whose connection closes, or has closed", async () => {
+  const time = new ManualTime();
+  const budget = new FetchBudget(time.deadlines, 8 * MIB);
+  const until = time.deadlines.in("fetch.wait", 600_000);
+  await budget.take(8 * MIB, someone, until);
+  const listeners = new Set<() => void>();
+  const open = { whenInterrupted: (fire: () => void) => (listeners.add(fire), { cancel: () => void listeners.delete(fire) }) };
+  const closed = { whenInterrupted: (fire: () => void) => (fire(), { cancel() {} }) };
+  const grants = [open, closed].map((request) => budget.take(MIB, someone, until, 0, request));
+  expect(budget.waiting).toBe(1);
+  for (const fire of listeners) fire();
+  expect([await Promise.all(grants), budget.waiting, listeners.size]).toEqual([[0, 0], 0, 0]);
+});

@@ -31,6 +31,10 @@ const RESERVE_GRANT_SHARE = 1 / 1024;
 /** Identifies the client of a fetch. Can be any object, but must be the same one for all fetches of a connection. */
 export type FetchClient = object;
 
+interface Interruptible {
+  whenInterrupted(fire: () => void): { cancel(): void };
+}
+
 interface QueuedFetch {
   readonly wanted: number;
   readonly client: FetchClient;
@@ -72,27 +76,32 @@ export class FetchBudget {
    * Waits until memory is available and returns the number of bytes granted, or 0 on timeout. Fetches are served in arrival order, skipping
    * clients that have reached the per-client limit.
    * @param batchBytes possible size of the first batch, which is read in full. The reservation has at least this size until `settle`.
+   * @param request ends the wait when it is interrupted. Nothing counts the memory of a fetch whose connection has closed.
    */
-  take(wanted: number, client: FetchClient, deadline: Deadline, batchBytes = 0): Promise<number> {
+  take(wanted: number, client: FetchClient, deadline: Deadline, batchBytes = 0, request?: Interruptible): Promise<number> {
     const now = this.tryTake(wanted, client, batchBytes);
     if (now > 0) return Promise.resolve(now);
     return new Promise((resolve) => {
+      let interruption: { cancel(): void } | undefined = undefined;
       const queued: QueuedFetch = {
         wanted,
         client,
         batchBytes,
         grant: (bytes) => {
           timer.cancel();
+          interruption?.cancel();
           resolve(bytes);
         },
       };
       this.#queue.push(queued);
-      const timer = this.#deadlines.wake(deadline, () => {
+      const giveUp = (): void => {
         const at = this.#queue.indexOf(queued);
         if (at < 0) return;
         this.#queue.splice(at, 1);
-        resolve(0);
-      });
+        queued.grant(0);
+      };
+      const timer = this.#deadlines.wake(deadline, giveUp);
+      interruption = request?.whenInterrupted(giveUp);
     });
   }
 

@@ -232,7 +232,7 @@ async function read(
   }
   if (wanted === 0) return emptyResult(candidates, reader);
   const { fetchBudget } = context.services;
-  const granted = await fetchBudget.take(Math.max(1, Math.min(wanted, maxBytes)), context.connection, until, batchBytes);
+  const granted = await fetchBudget.take(Math.max(1, Math.min(wanted, maxBytes)), context.connection, until, batchBytes, context);
   if (granted === 0) return emptyResult(candidates, reader);
   const result = await readRecords(candidates, reader, granted, context.deadline);
   result.bufferRefs.push(fetchBudget.settle(Math.max(granted, batchBytes), result.byteLength, context.connection));

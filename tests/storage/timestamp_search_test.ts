@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Deadline } from "../../lib/io/mod.ts";
-import { encodeBatch, lastOffsetOf, patchCrc } from "../../lib/protocol/records/mod.ts";
+import { encodeBatch, lastOffsetOf, patchCrc, patchCreateTime } from "../../lib/protocol/records/mod.ts";
 import { type BatchSource, firstAtOrAfter, largestTimestamp } from "../../lib/storage/log/timestamp_search.ts";
 
 const deadline: Deadline = { op: "test", at: Infinity };
@@ -47,4 +47,17 @@ test("a batch that cannot be decompressed counts as one record with its first of
   const damaged = source(batch(0, [10, 30, 20]), broken, batch(5, [60, 61]));
   expect(await firstAtOrAfter(damaged, 45, range(0, 7))).toEqual({ timestamp: 50, offset: 3, leaderEpoch: 4 });
   expect((await largestTimestamp(damaged, null, range(0, 5)))?.offset).toBe(3);
+});
+
+test("a search decompresses at most 8 MiB, also if the headers of many batches announce a match", async () => {
+  const wide = { ...range(0, 100), decompressedBytesMax: 128 << 20 };
+  const large = (baseOffset: number, valueBytes: number, compression: "none" | "zstd") => {
+    const records = [10, 20].map((timestamp) => ({ key: null, value: new Uint8Array(valueBytes), timestamp }));
+    return encodeBatch({ baseOffset, compression, records });
+  };
+  expect((await firstAtOrAfter(source(large(0, 5 << 20, "none")), 20, wide))?.offset).toBe(1);
+  expect((await largestTimestamp(source(large(0, 5 << 20, "zstd")), null, wide))?.offset).toBe(0);
+  const lying = [0, 2, 4, 6].map((baseOffset) => large(baseOffset, 1_500_000, "zstd"));
+  for (const bytes of lying) patchCreateTime(bytes, 0, 99);
+  expect((await firstAtOrAfter(source(...lying), 50, wide))?.offset).toBe(4);
 });

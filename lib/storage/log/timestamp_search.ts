@@ -3,16 +3,22 @@
  * indexes. Sources: KIP-79, KIP-734.
  */
 import type { Deadline } from "../../io/mod.ts";
-import type { Int64 } from "../../protocol/mod.ts";
+import { addInt64, type Int64 } from "../../protocol/mod.ts";
 import {
-  baseOffsetOf,
+  compressionOf,
   CorruptRecords,
-  decodeBatch,
   DecompressionLimitExceeded,
+  forEachRecord,
+  hasLogAppendTime,
   leaderEpochOf,
   maxTimestampOf,
+  readBatchHeader,
+  recordsPayload,
 } from "../../protocol/records/mod.ts";
 import type { TimestampOffset } from "../types.ts";
+
+/** Every reader can start a search, and every producer can write a batch of a few KB that grows to this size. */
+const DECOMPRESSED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** A source of batches. `scan` visits them in offset order until `visit` returns false. */
 export interface BatchSource {
@@ -39,14 +45,14 @@ export interface SearchRange {
 /** Returns the first record with `timestamp >= target`, or null if there is none. */
 export async function firstAtOrAfter(source: BatchSource, target: Int64, range: SearchRange): Promise<TimestampOffset | null> {
   let found: TimestampOffset | null = null;
+  // All batches share the limit, because their headers may announce timestamps that their records do not have.
+  const budget = budgetOf(range);
   await source.scan(range.from, range.end, range.deadline, (bytes, at) => {
     if (maxTimestampOf(bytes, at) < target) return true;
-    for (const record of recordsOf(bytes, at, range)) {
-      if (record.offset < range.least || record.timestamp < target) continue;
-      found = record;
-      return false;
-    }
-    return true;
+    found = reduceRecords(bytes, at, budget, null, (first, record) => {
+      return first ?? (record.offset >= range.least && record.timestamp >= target ? record : null);
+    });
+    return found === null;
   });
   return found;
 }
@@ -57,26 +63,43 @@ export async function largestTimestamp(
   best: TimestampOffset | null,
   range: SearchRange,
 ): Promise<TimestampOffset | null> {
-  let largest = best;
   await source.scan(range.from, range.end, range.deadline, (bytes, at) => {
-    if (maxTimestampOf(bytes, at) <= (largest?.timestamp ?? -1)) return;
-    for (const record of recordsOf(bytes, at, range)) {
-      if (record.offset >= range.least && record.timestamp > (largest?.timestamp ?? -1)) largest = record;
-    }
+    if (maxTimestampOf(bytes, at) <= (best?.timestamp ?? -1)) return;
+    best = reduceRecords(bytes, at, budgetOf(range), best, (largest, record) => {
+      return record.offset >= range.least && record.timestamp > (largest?.timestamp ?? -1) ? record : largest;
+    });
   });
-  return largest;
+  return best;
 }
 
+const budgetOf = (range: SearchRange) => ({ bytesLeft: Math.min(range.decompressedBytesMax, DECOMPRESSED_BYTES_MAX) });
+
 /**
- * Returns the timestamp and offset of each record in a batch.
- * An undecodable batch is treated as one record with the batch's base offset and largest timestamp, so that searches still find it.
+ * Chooses one record of a batch, and keeps no other one in memory. A batch that is corrupt or exceeds the budget is treated as one record
+ * with the batch's base offset and largest timestamp, so that searches still find it.
  */
-function recordsOf(bytes: Uint8Array, at: number, { decompressedBytesMax }: SearchRange): readonly TimestampOffset[] {
+function reduceRecords(
+  bytes: Uint8Array,
+  at: number,
+  budget: { bytesLeft: number },
+  initial: TimestampOffset | null,
+  choose: (chosen: TimestampOffset | null, record: TimestampOffset) => TimestampOffset | null,
+): TimestampOffset | null {
+  const header = readBatchHeader(bytes, at);
+  const { baseOffset, baseTimestamp, maxTimestamp } = header;
   const leaderEpoch = leaderEpochOf(bytes, at);
+  const isCompressed = compressionOf(header) !== "none";
   try {
-    return decodeBatch(bytes, at, decompressedBytesMax).map(({ timestamp, offset }) => ({ timestamp, offset, leaderEpoch }));
+    const payload = recordsPayload(bytes, at, header, isCompressed ? Math.max(1, budget.bytesLeft) : Infinity);
+    if (isCompressed) budget.bytesLeft -= payload.length;
+    let chosen = initial;
+    forEachRecord(payload, 0, payload.length, header.recordCount, ({ offsetDelta, timestampDelta }) => {
+      const timestamp = hasLogAppendTime(header) ? maxTimestamp : addInt64(baseTimestamp, timestampDelta);
+      chosen = choose(chosen, { timestamp, offset: baseOffset + offsetDelta, leaderEpoch });
+    });
+    return chosen;
   } catch (error) {
     if (!(error instanceof CorruptRecords || error instanceof DecompressionLimitExceeded)) throw error;
-    return [{ timestamp: maxTimestampOf(bytes, at), offset: baseOffsetOf(bytes, at), leaderEpoch }];
+    return choose(initial, { timestamp: maxTimestamp, offset: baseOffset, leaderEpoch });
   }
 }

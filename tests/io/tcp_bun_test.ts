@@ -1,7 +1,9 @@
 import { afterEach, expect, test } from "bun:test";
+import { dlopen } from "bun:ffi";
 import type { Listener, Socket } from "../../lib/io/mod.ts";
 import { HostNames } from "../../lib/io/real/host_names.ts";
 import { bunTcp } from "../../lib/io/real/tcp_bun.ts";
+import { nodeTcp } from "../../lib/io/real/tcp_node.ts";
 
 const open: { destroy?(): void; close?(): void }[] = [];
 const accept = (socket: Socket) => {
@@ -98,4 +100,17 @@ test("limitBuffers() limits the size of received chunks on Linux, and loses no b
   send();
   await complete.promise;
   if (process.platform === "linux") expect(largest).toBeLessThanOrEqual(3 * 48 * 1024);
+});
+
+test("the clients of a listener send segments that fit the smallest socket buffer, on Linux", async () => {
+  for (const tcp of [bunTcp(null), nodeTcp(null, { next: 1 }, null)]) {
+    const listener = await tcp.listen({ host: "127.0.0.1", port: 0 }, accept);
+    const client = await Bun.connect({ hostname: "127.0.0.1", port: listener.address.port, socket: { data() {} } });
+    open.push(listener, client);
+    if (process.platform !== "linux") continue;
+    const { getsockopt } = dlopen("libc.so.6", { getsockopt: { args: ["i32", "i32", "i32", "ptr", "ptr"], returns: "i32" } }).symbols;
+    const [IPPROTO_TCP, TCP_MAXSEG, segmentBytes] = [6, 2, Int32Array.of(0)];
+    expect(getsockopt((client as { readonly fd?: number }).fd!, IPPROTO_TCP, TCP_MAXSEG, segmentBytes, Int32Array.of(4))).toBe(0);
+    expect(segmentBytes[0]).toBeLessThanOrEqual(16 * 1024);
+  }
 });

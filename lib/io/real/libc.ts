@@ -4,6 +4,9 @@ import { bunFfi, isBun } from "./runtime.ts";
 
 const [LOCK_EX, LOCK_NB] = [2, 4];
 const [SOL_SOCKET, SO_SNDBUF, SO_RCVBUF, SO_BUF_LOCK] = [1, 7, 8, 72];
+const [IPPROTO_TCP, TCP_MAXSEG] = [6, 2];
+/** Larger than a jumbo frame, so it affects only the loopback interface. */
+const SEGMENT_BYTES_MAX = 16 * 1024;
 const MADV_HUGEPAGE = 14;
 const HUGE_PAGE_BYTES = 2 * 1024 * 1024;
 
@@ -54,23 +57,26 @@ export function hugePages(length: number): Uint8Array | null {
   return aligned;
 }
 
-/** Sets the size of both buffers of a socket. Infinity restores the automatic sizes, from Linux 5.14 on. */
-export type LimitBuffers = (fd: number | undefined, bytes: number) => void;
+/** Limits that Bun has no option for. They work only in Bun on Linux. If the kernel refuses, the socket works as before. */
+export class SocketLimits {
+  #libc: ReturnType<typeof loadLibc> | undefined;
 
-/**
- * Returns a function that limits socket buffers. This also limits the size of a received chunk, for which Bun has no option. Works only in
- * Bun on Linux. If the kernel refuses, the socket works as before.
- */
-export function bufferLimiter(): LimitBuffers {
-  let loaded: ReturnType<typeof loadLibc> | undefined;
-  return (fd, bytes) => {
+  /** Sets the size of both buffers, which also limits a received chunk. Infinity restores the automatic sizes, from Linux 5.14 on. */
+  limitBuffers(fd: number | undefined, bytes: number): void {
+    if (bytes === Infinity) this.#set(fd, SOL_SOCKET, SO_BUF_LOCK, 0);
+    else for (const name of [SO_SNDBUF, SO_RCVBUF]) this.#set(fd, SOL_SOCKET, name, bytes);
+  }
+
+  /** Makes the clients of a listener send segments that fit a limited buffer. TCP would otherwise wait 200 ms before each segment. */
+  limitSegments(listenerFd: number | undefined): void {
+    this.#set(listenerFd, IPPROTO_TCP, TCP_MAXSEG, SEGMENT_BYTES_MAX);
+  }
+
+  #set(fd: number | undefined, level: number, name: number, value: number): void {
     if (!isBun || process.platform !== "linux" || fd === undefined || fd < 0) return;
-    const libc = loaded ??= loadLibc();
-    if ("cause" in libc) return;
-    const set = (name: number, value: number) => libc.setsockopt(fd, SOL_SOCKET, name, Int32Array.of(value), Int32Array.BYTES_PER_ELEMENT);
-    if (bytes === Infinity) set(SO_BUF_LOCK, 0);
-    else for (const name of [SO_SNDBUF, SO_RCVBUF]) set(name, bytes);
-  };
+    const libc = this.#libc ??= loadLibc();
+    if (!("cause" in libc)) libc.setsockopt(fd, level, name, Int32Array.of(value), Int32Array.BYTES_PER_ELEMENT);
+  }
 }
 
 function loadLibc(): Libc | { readonly cause: unknown } {

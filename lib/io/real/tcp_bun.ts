@@ -2,16 +2,16 @@
 import type { Address, Socket, SocketHandler } from "../io.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import { HostNames } from "./host_names.ts";
-import { bufferLimiter, type LimitBuffers } from "./libc.ts";
+import { SocketLimits } from "./libc.ts";
 import { type Accept, failed, FREED_BYTES_MIN, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
 
 /** Maximum number of IP addresses that `dial` tries in parallel for one host name. Bun uses the same limit. */
 const ATTEMPTS_MAX = 4;
 
 export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames(), ids = { next: 1 }): Tcp {
-  const limitBuffers = bufferLimiter();
+  const limits = new SocketLimits();
   const attach = (bun: Bun.Socket<BunSocket>, accept: Accept): void => {
-    const socket = new BunSocket(ids.next++, bun, relief, limitBuffers);
+    const socket = new BunSocket(ids.next++, bun, relief, limits);
     bun.data = socket;
     bun.setNoDelay(true);
     bun.setKeepAlive(true, KEEP_ALIVE_MS);
@@ -26,6 +26,7 @@ export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames(),
           port: address.port,
           socket: { ...CALLBACKS, open: (bun) => attach(bun, accept) },
         });
+        limits.limitSegments((server as { readonly fd?: number }).fd);
         return { address: { host: address.host, port: server.port }, close: () => server.stop(false) };
       } catch (error) {
         throw failed("listen on", address, error);
@@ -83,14 +84,14 @@ class BunSocket implements Socket {
   readonly local: Address;
   readonly #bun: Bun.Socket<BunSocket>;
   readonly #relief: MemoryRelief | null;
-  readonly #limitBuffers: LimitBuffers;
+  readonly #limits: SocketLimits;
   #handler: SocketHandler | null = null;
   #error: Error | null = null;
   #closed = false;
 
-  constructor(id: number, bun: Bun.Socket<BunSocket>, relief: MemoryRelief | null, limitBuffers: LimitBuffers) {
+  constructor(id: number, bun: Bun.Socket<BunSocket>, relief: MemoryRelief | null, limits: SocketLimits) {
     this.id = id;
-    this.#limitBuffers = limitBuffers;
+    this.#limits = limits;
     this.#bun = bun;
     this.#relief = relief;
     this.remote = { host: plainIp(bun.remoteAddress), port: bun.remotePort };
@@ -119,7 +120,7 @@ class BunSocket implements Socket {
   }
 
   limitBuffers(bytes: number): void {
-    if (!this.#closed) this.#limitBuffers((this.#bun as { readonly fd?: number }).fd, bytes);
+    if (!this.#closed) this.#limits.limitBuffers((this.#bun as { readonly fd?: number }).fd, bytes);
   }
 
   end(): void {

@@ -7,7 +7,7 @@ import type { TlsSession } from "../tls/types.ts";
 import { realTimers } from "./clock.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import type { HostNames } from "./host_names.ts";
-import { bufferLimiter, type LimitBuffers } from "./libc.ts";
+import { SocketLimits } from "./libc.ts";
 import { deno, isBun } from "./runtime.ts";
 import { type Accept, failed, FREED_BYTES_MIN, KEEP_ALIVE_MS, plainIp, type Secured, type Tcp, tlsFailed } from "./tcp.ts";
 import type { TlsAcceptor } from "./tls.ts";
@@ -41,6 +41,8 @@ export function bind(server: Server, address: Address): Promise<Address> {
   });
 }
 
+const fdOf = (socket: Server | Duplex) => (socket as { readonly _handle?: { readonly fd?: number } })._handle?.fd;
+
 /** Adapts the resolver of `tcp_bun.ts` to `node:net`. */
 const lookupWith = (hostNames: HostNames): LookupFunction => (host, { all }, done) =>
   void hostNames.resolve(host).then((found) => {
@@ -51,7 +53,7 @@ const lookupWith = (hostNames: HostNames): LookupFunction => (host, { all }, don
 /** @param hostNames resolves the hosts of `dialTls`. If null, the runtime does. */
 export function nodeTcp(relief: MemoryRelief | null, ids: { next: number }, hostNames: HostNames | null): NodeTcp {
   const buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX });
-  const shared = { buffers, relief, limitBuffers: bufferLimiter() };
+  const shared = { buffers, relief, limits: new SocketLimits() };
   const attach = (net: NetSocket, accept: Accept, state?: Secured | "handshake"): NodeSocket => {
     return new NodeSocket(ids.next++, net, accept, shared, state);
   };
@@ -65,7 +67,9 @@ export function nodeTcp(relief: MemoryRelief | null, ids: { next: number }, host
         if (!net.destroyed) tls?.accept(net, (result) => socket.onHandshake(result));
         else if (tls !== undefined) realTimers.soon(() => socket.onHandshake(null));
       });
-      return { address: await bind(server, address), close: () => void server.close() };
+      const bound = await bind(server, address);
+      shared.limits.limitSegments(fdOf(server));
+      return { address: bound, close: () => void server.close() };
     },
 
     dialTls: (address, accept, handshake, abandoned) =>
@@ -121,7 +125,7 @@ class NodeSocket implements Socket {
   readonly #relief: MemoryRelief | null;
   readonly #handler: SocketHandler;
   readonly #buffers: BufferPool;
-  readonly #limitBuffers: LimitBuffers;
+  readonly #limits: SocketLimits;
   #error: Error | null = null;
   #isClosed = false;
   /** True if the send queue is full: `write` accepts no more bytes until `onDrain` is called. */
@@ -139,10 +143,10 @@ class NodeSocket implements Socket {
     id: number,
     net: NetSocket,
     accept: Accept,
-    { buffers, relief, limitBuffers }: {
+    { buffers, relief, limits }: {
       readonly buffers: BufferPool;
       readonly relief: MemoryRelief | null;
-      readonly limitBuffers: LimitBuffers;
+      readonly limits: SocketLimits;
     },
     state?: Secured | "handshake",
   ) {
@@ -150,7 +154,7 @@ class NodeSocket implements Socket {
     this.#net = this.#tcp = net;
     this.#buffers = buffers;
     this.#relief = relief;
-    this.#limitBuffers = limitBuffers;
+    this.#limits = limits;
     this.#isInHandshake = state === "handshake";
     this.remote = { host: plainIp(net.remoteAddress), port: net.remotePort ?? 0 };
     this.local = { host: plainIp(net.localAddress), port: net.localPort ?? 0 };
@@ -234,7 +238,7 @@ class NodeSocket implements Socket {
 
   limitBuffers(bytes: number): void {
     this.#unsentBytesMax = Math.min(UNSENT_BYTES_MAX, bytes);
-    if (!this.#net.destroyed) this.#limitBuffers((this.#net as { readonly _handle?: { readonly fd?: number } })._handle?.fd, bytes);
+    if (!this.#net.destroyed) this.#limits.limitBuffers(fdOf(this.#net), bytes);
   }
 
   end(): void {

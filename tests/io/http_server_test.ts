@@ -185,3 +185,10 @@ test("HttpServer.close() closes idle connections at once, and busy ones after a 
   time.advance(2_000);
   expect([busy.isClosed, time.pending]).toEqual([true, 0]);
 });
+
+test("HttpServer does not let a client wait that uses TLS, or ends its lines with LF", async () => {
+  const { time, connect } = startServer(echo);
+  const sockets = [connect("\x16\x03\x01\x02\x00\x01"), connect("GET / HTTP/1.0\n\n")];
+  await time.settle();
+  expect(sockets.map(statusesOf)).toEqual([[400], [400]]);
+});

@@ -10,6 +10,7 @@ import {
   HEAD_BYTES_MAX,
   parseChunkSize,
   parseHead,
+  refuseEndless,
   type RequestHead,
   responseHead,
 } from "./http_messages.ts";
@@ -183,6 +184,7 @@ export class HttpConnection implements SocketHandler {
     for (;; await this.#nextInput()) {
       const at = this.#input.subarray(0, limit).indexOf(delimiter);
       if (at >= 0) return this.#take(at + delimiter.length).toString("latin1", 0, at);
+      refuseEndless(this.#input.subarray(0, limit));
       if (this.#input.length >= limit) throw tooLarge();
     }
   }

@@ -16,6 +16,8 @@ const HEADER_LINE = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)$/;
 const HOST = /^(?:[\w.~-]+|\[[\da-f:.]+\])(?::\d*)?$/i;
 /** The Fetch API cannot represent these. */
 const FORBIDDEN_METHODS = ["CONNECT", "TRACE", "TRACK"];
+/** The first byte that a TLS client sends. */
+const TLS_HANDSHAKE = 22;
 
 /** The server answers the request with this status and closes the connection. */
 export class BadRequest extends Error {
@@ -63,6 +65,12 @@ export function parseHead(text: string, scheme: "http" | "https"): RequestHead {
   if (expectation !== undefined && !expectsContinue) throw new BadRequest(417, 'The header "Expect" must be "100-continue" or absent');
   const isLast = isHttp10 || /\bclose\b/i.test(headers.get("connection") ?? "");
   return { method, url, headers, bodyBytes: bodyBytesOf(headers, isHttp10), expectsContinue, isHttp10, isLast };
+}
+
+/** Refuses the start of a head or line whose client would otherwise wait for the timeout. @throws {BadRequest} */
+export function refuseEndless(start: Buffer): void {
+  if (start[0] === TLS_HANDSHAKE) throw new BadRequest(400, "This port does not use TLS: use http:// instead of https://");
+  if (start.includes("\n\n")) throw new BadRequest(400, "A line ends with LF alone: end each one with CR LF");
 }
 
 function bodyBytesOf(headers: Headers, isHttp10: boolean): number | "chunked" {

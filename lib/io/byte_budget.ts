@@ -79,6 +79,9 @@ export class ByteBudget {
   isExempt(reader: ByteReader): boolean {
     return this.#exempt.size > 0 && this.#exempt.has(reader);
   }
+  isPassedOver(reader: ByteReader): boolean {
+    return this.#exempt.get(reader) === 0;
+  }
   get hasLine(): boolean {
     return this.#queue.size > 0;
   }

@@ -226,3 +226,41 @@ test("a small reply that must wait does not keep the encoder's buffer alive", as
   socket.handler!.onDrain();
   expect(offered.at(-1)!.buffer.byteLength).toBe(offered.at(-1)!.length);
 });
+
+describe("clients that do not finish their requests", () => {
+  const limits = { inFlightBytesSoft: 1_000_000, inFlightBytesResume: 600_000, inFlightBytesHard: 2_500_000 };
+  const request = (paddingBytes: number) => echoRequest(1, "now", { paddingBytes });
+  const pass = async (time: ReturnType<typeof fakePort>["time"], totalMs: number) => {
+    for (let ms = 0; ms < totalMs; ms += 100) {
+      time.advance(100);
+      await time.settle();
+    }
+  };
+
+  test("are closed before a client that holds more", async () => {
+    const { connect, time } = port(limits);
+    const stalled = Array.from({ length: 7 }, () => connect());
+    for (const socket of stalled) socket.deliver(request(300_000).subarray(0, 290_000));
+    await pass(time, 4_500);
+    const [honest, bytes] = [connect(), request(900_000)];
+    honest.deliver(bytes.subarray(0, 800_000));
+    expect([honest.isClosed, stalled.some(({ isClosed }) => isClosed)]).toEqual([false, true]);
+  });
+
+  test("cannot announce large ones without any permission, and get memory last", async () => {
+    const config = new NodeSettings(new Map([["authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"]]));
+    const { connect, time, access } = fakePort([new EchoDesk().handler], limits, config);
+    const large = connect();
+    large.deliver(request(600_000).subarray(0, 100));
+    expect(large.isClosed).toBe(true);
+    for (let count = 0; count < 40; count++) connect().deliver(request(500_000).subarray(0, 20_000));
+    const acl = { resourceType: "topic", resourceName: "t", patternType: "literal", host: "*", operation: "write" } as const;
+    access.replay({ type: "aclChanged", acl: { ...acl, principal: "User:ANONYMOUS", permission: "allow" }, isPresent: true });
+    const honest = connect();
+    honest.deliver(request(900_000).subarray(0, 100_000));
+    await time.settle();
+    expect(honest.isPaused).toBe(true);
+    await pass(time, 1_500);
+    expect(honest.isPaused).toBe(false);
+  });
+});

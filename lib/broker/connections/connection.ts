@@ -34,8 +34,10 @@ import type { TurnLimit } from "./turn_limit.ts";
 
 /** A throttled connection checks this often whether its quota has been raised. */
 const THROTTLE_CHECK_MS = 1_000;
-/** Maximum size of a request without records from a caller without any permission. */
+/** Maximum size of a request from a caller without any permission. */
 const STRANGER_FRAME_BYTES_MAX = 512 * 1024;
+/** Added to the rank of such a caller, so that it gets memory after all others. */
+const STRANGER_RANK = 1e9;
 /** Replies report their memory in steps of this size, because a report for each small one costs too much. */
 const REPORT_STEP_BYTES = 8 * 1024;
 
@@ -104,6 +106,8 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   #isDraining = false;
   #isPaused = false;
   #waitsForMemory = false;
+  /** Whether the caller had no permission at all when it last had to wait for memory. */
+  #isStranger = false;
   #isContinueScheduled = false;
   #activeAt: number;
   readonly #openedAtMs: number;
@@ -211,7 +215,11 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   }
 
   get loadRank(): number {
-    return this.#load.rank;
+    return this.#load.rank + (this.#isStranger ? STRANGER_RANK : 0);
+  }
+
+  get isStalled(): boolean {
+    return this.#shared.budget.isPassedOver(this);
   }
 
   get frameBytes(): number {
@@ -230,13 +238,15 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
 
   onHead(apiKey: number, length: number): void {
     const { limits: { plainFrameBytesMax }, router } = this.#shared;
-    if (length <= Math.min(plainFrameBytesMax, STRANGER_FRAME_BYTES_MAX) || router.appendsRecords(apiKey)) return;
+    if (length <= Math.min(plainFrameBytesMax, STRANGER_FRAME_BYTES_MAX)) return;
     const { principal } = this.info;
-    const size = `a request without records has ${length} bytes`;
-    if (length > plainFrameBytesMax) {
+    if (length > plainFrameBytesMax && !router.appendsRecords(apiKey)) {
+      const size = `a request without records has ${length} bytes`;
       this.abort("badFrame", `${size}, but this node accepts ${plainFrameBytesMax}: split the request, or raise "memory.limit.bytes"`);
-    } else if (this.earlyBytesMax === undefined && !router.services.authorizer.hasAnyPermission(principal)) {
-      this.abort("badFrame", `${size}, but ${principal} has no permission at all: add an ACL`);
+    } else if (
+      length > STRANGER_FRAME_BYTES_MAX && this.earlyBytesMax === undefined && !router.services.authorizer.hasAnyPermission(principal)
+    ) {
+      this.abort("badFrame", `a request has ${length} bytes, but ${principal} has no permission at all: add an ACL`);
     }
   }
 
@@ -395,9 +405,10 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
    * to the wait queue.
    */
   #queueForMemory(): boolean {
-    const { budget, io } = this.#shared;
+    const { budget, io, router } = this.#shared;
     if (this.isLight || !budget.shouldWait(this, this.#frames.isMidFrame && !this.#frames.hasBacklog)) return false;
     this.#waitsForMemory = true;
+    this.#isStranger = !router.services.authorizer.hasAnyPermission(this.info.principal);
     io.coveragePoint("broker.connection.waits_for_memory");
     this.#pause();
     budget.waitForRoom(this);

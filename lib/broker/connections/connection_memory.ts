@@ -19,6 +19,8 @@ const BUFFER_BYTES_MIN = 16 * 1024;
 const AUTOMATIC_BUFFER_BYTES = 512 * 1024;
 
 export interface MemoryHolder {
+  /** Whether the client is too slow with the rest of a request that others have waited for. */
+  readonly isStalled: boolean;
   /** Limits each of the socket's two buffers. Infinity lets the system choose. */
   limitBuffers(bytes: number): void;
   /** Closes the connection at once. It must call `remove`. */
@@ -77,7 +79,7 @@ export class ConnectionMemory {
     if (this.#sizedFor > 1 && this.#holdings.size * 4 <= this.#sizedFor) this.#resizeBuffers(this.#sizedFor / 2);
   }
 
-  /** Notes what a connection holds now. If the total exceeds the limit, closes the connections that hold most. */
+  /** Notes what a connection holds now. If the total exceeds the limit, closes stalled connections, then those that hold most. */
   update(holding: Holding, bytes: number, requests: number, inProgressBytes: number): void {
     this.#requests += requests - holding.requests;
     holding.requests = requests;
@@ -102,9 +104,11 @@ export class ConnectionMemory {
 
   #evictLargest(): void {
     this.#isEvicting = true;
-    for (const { holder, bytes } of [...this.#holdings].sort((a, b) => b.bytes - a.bytes)) {
+    const victims = [...this.#holdings].sort((a, b) => Number(b.holder.isStalled) - Number(a.holder.isStalled) || b.bytes - a.bytes);
+    for (const { holder, bytes } of victims) {
       if (this.#usedBytes <= this.#limitBytes * RELIEVED_SHARE) break;
-      holder.evict(`the memory for requests is exhausted, and this client holds most of it: ${bytes} of ${this.#limitBytes} bytes`);
+      const fault = holder.isStalled ? "does not finish its request" : "holds most of it";
+      holder.evict(`the memory for requests is exhausted, and this client ${fault}: ${bytes} of ${this.#limitBytes} bytes`);
     }
     this.#isEvicting = false;
   }

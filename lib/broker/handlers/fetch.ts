@@ -49,6 +49,8 @@ import type { Services } from "../services.ts";
 const READ_MS = 30_000;
 /** Upper limit for `max_wait_ms`. Without it, a client could make a fetch wait for 24 days. */
 const WAIT_MS_MAX = 10 * 60_000;
+/** A longer request reads each partition only once. A reader of one topic could otherwise cause any number of reads. */
+const REPEATED_TARGETS_MAX = 1_000;
 
 export const fetch = handler<FetchRequest, FetchResponse>({
   api: Fetch,
@@ -167,6 +169,7 @@ function resolve(targets: readonly FetchTarget[], byId: boolean, services: Servi
   const { partitions, controller } = services;
   const candidates: FetchCandidate[] = [];
   const unknown: FetchRow[] = [];
+  const seen = targets.length > REPEATED_TARGETS_MAX ? new Set<FetchCandidate["partition"]>() : null;
   for (const target of targets) {
     const partition = replicaOf(target, partitions);
     if (partition === null) {
@@ -174,7 +177,10 @@ function resolve(targets: readonly FetchTarget[], byId: boolean, services: Servi
       if (topic === null) unknown.push(unknownRow(target, byId ? "UNKNOWN_TOPIC_ID" : "UNKNOWN_TOPIC_OR_PARTITION"));
       else if (topic.partitions[target.partition] === undefined) unknown.push(unknownRow(target, "UNKNOWN_TOPIC_OR_PARTITION"));
       else unknown.push(errorRow(target, "NOT_LEADER_OR_FOLLOWER"));
-    } else candidates.push({ target, partition });
+    } else if (seen?.has(partition) !== true) {
+      seen?.add(partition);
+      candidates.push({ target, partition });
+    }
   }
   return { candidates, unknown };
 }

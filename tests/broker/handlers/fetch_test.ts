@@ -456,3 +456,13 @@ test("fetch.refuse() returns the error in the top-level field, and in each parti
   expect(rows(byName)).toMatchObject([{ partition: 2, error: "UNKNOWN_SERVER_ERROR" }]);
   expect(fetch.refuse(request([{ topic: "", topicId: topicId(1) }]), "UNKNOWN_SERVER_ERROR", "").responses).toEqual([]);
 });
+
+test("Fetch reads a partition only once if a long request repeats it", async () => {
+  const setup = broker();
+  fill(setup, 0, [1]);
+  const partitionsOf = async (repeats: number) => {
+    const asked = request([...Array(repeats).fill({ maxBytes: 100 }), { partition: 1 }]);
+    return rows(await ask(setup, asked).reply).map(({ partition }) => partition);
+  };
+  expect([await partitionsOf(2), await partitionsOf(1_000)]).toEqual([[0, 0, 1], [0, 1]]);
+});

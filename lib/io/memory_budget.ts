@@ -6,6 +6,8 @@ import type { Deadlines } from "./deadline.ts";
 import { MemoryPool } from "./memory_pool.ts";
 
 const MIB = 1024 * 1024;
+/** What one search by timestamp may decompress. Every producer can write a batch of a few KB that grows to this size. */
+export const TIMESTAMP_SEARCH_BYTES = 8 * MIB;
 
 /** Each share is a fraction of the node's memory, up to a size beyond which more memory does not help. */
 const SHARES = {
@@ -19,6 +21,8 @@ const SHARES = {
   httpBodies: { fraction: 3 / 64, bytesMax: 128 * MIB },
   /** Records that HTTP requests read, search or tail. */
   searches: { fraction: 1 / 16, bytesMax: 128 * MIB },
+  /** Batches in which ListOffsets searches for a timestamp. */
+  timestampSearches: { fraction: 3 / 64, bytesMax: 4 * TIMESTAMP_SEARCH_BYTES },
   /** Registered schemas, and the caches of parsed ones. */
   registry: { fraction: 1 / 16, bytesMax: 256 * MIB },
 } as const;
@@ -43,6 +47,7 @@ export class MemoryBudget {
   readonly searchResults: MemoryPool;
   /** Batches that this node reads and decompresses. */
   readonly searches: MemoryPool;
+  readonly timestampSearches: MemoryPool;
 
   constructor(limitBytes: number, deadlines: Deadlines) {
     this.limitBytes = limitBytes;
@@ -51,6 +56,7 @@ export class MemoryBudget {
     this.httpBodies = pool("httpBodies", 2 / 3);
     this.searchResults = pool("searches", 1 / 3);
     this.searches = pool("searches", 2 / 3);
+    this.timestampSearches = pool("timestampSearches", 1);
   }
 
   /** Returns the size of a share in bytes. */

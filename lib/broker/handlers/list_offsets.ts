@@ -8,7 +8,7 @@
  * - A partition that occurs twice gets a single INVALID_REQUEST result. If the request version is too old for a special timestamp, the
  *   error is UNSUPPORTED_VERSION.
  */
-import { nextTurn } from "../../io/mod.ts";
+import { nextTurn, TIMESTAMP_SEARCH_BYTES } from "../../io/mod.ts";
 import {
   errorCode,
   type Int64,
@@ -61,13 +61,11 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
       const partition = context.services.partitions.byName(topic, at.partitionIndex);
       return partition === null ? null : leadershipOf(partition);
     });
-    let searches = 0;
     const found = await mapBounded(lookups, CONCURRENT_LOOKUPS_MAX, ({ topic, at }) => {
       if (repeated.has(at)) return Promise.resolve(errorRow(at, "INVALID_REQUEST"));
       const isSearch = at.timestamp >= 0 || at.timestamp === MAX_TIMESTAMP;
-      if (!isSearch || ++searches <= CONCURRENT_LOOKUPS_MAX) return lookUp(topic, at, request, context);
-      // A search decodes a whole batch. Hundreds of them in one turn of the event loop would delay Raft's heartbeats.
-      return nextTurn(context.services.io).then(() => lookUp(topic, at, request, context));
+      const run = () => lookUp(topic, at, request, context);
+      return isSearch ? inTurn(run, context).catch((error) => errorRow(at, kafkaErrorOf(error))) : run();
     });
     const isStillLed = await confirmLeadership(led.flatMap((one) => one ?? []), context);
     const rows = found.map((row, at) => {
@@ -87,6 +85,12 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
     topics: request.topics.map((topic) => ({ name: topic.name, partitions: topic.partitions.map((at) => errorRow(at, error)) })),
   }),
 });
+
+/** A search decodes a whole batch. Dozens of them in one turn of the event loop would delay Raft's heartbeats, whoever has asked. */
+function inTurn<T>(search: () => Promise<T>, { services: { io, memory }, connection, deadline }: RequestContext): Promise<T> {
+  const client = `${connection.principal} ${connection.remote.host}`;
+  return memory.timestampSearches.run(client, TIMESTAMP_SEARCH_BYTES, deadline, () => nextTurn(io).then(search));
+}
 
 /** Groups the requested partitions by topic and removes duplicates. `repeated` contains the partitions that occur more than once. */
 function groupByTopic(request: ListOffsetsRequest) {

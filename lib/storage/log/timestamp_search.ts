@@ -2,7 +2,7 @@
  * Finds records by timestamp. Decodes only batches whose header shows that they can contain the record. Independent of segments and
  * indexes. Sources: KIP-79, KIP-734.
  */
-import type { Deadline } from "../../io/mod.ts";
+import { type Deadline, TIMESTAMP_SEARCH_BYTES } from "../../io/mod.ts";
 import { addInt64, type Int64 } from "../../protocol/mod.ts";
 import {
   compressionOf,
@@ -16,9 +16,6 @@ import {
   recordsPayload,
 } from "../../protocol/records/mod.ts";
 import type { TimestampOffset } from "../types.ts";
-
-/** Every reader can start a search, and every producer can write a batch of a few KB that grows to this size. */
-const DECOMPRESSED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** A source of batches. `scan` visits them in offset order until `visit` returns false. */
 export interface BatchSource {
@@ -72,7 +69,7 @@ export async function largestTimestamp(
   return best;
 }
 
-const budgetOf = (range: SearchRange) => ({ bytesLeft: Math.min(range.decompressedBytesMax, DECOMPRESSED_BYTES_MAX) });
+const budgetOf = (range: SearchRange) => ({ bytesLeft: Math.min(range.decompressedBytesMax, TIMESTAMP_SEARCH_BYTES) });
 
 /**
  * Chooses one record of a batch, and keeps no other one in memory. A batch that is corrupt or exceeds the budget is treated as one record

@@ -7,7 +7,7 @@ import type { RequestContext } from "../../../lib/broker/handler.ts";
 import type { Services } from "../../../lib/broker/services.ts";
 import { UnansweredAppends } from "../../../lib/broker/produce/unanswered_appends.ts";
 import type { TopicConfig } from "../../../lib/config/mod.ts";
-import { type BufferRef, type Deadline, unpooled } from "../../../lib/io/mod.ts";
+import { type BufferRef, type Deadline, MemoryBudget, unpooled } from "../../../lib/io/mod.ts";
 import { producerId, ZERO_UUID } from "../../../lib/protocol/mod.ts";
 import { type Partition, ReplicaSet } from "../../../lib/replication/mod.ts";
 import type { BrokerImage, TopicImage } from "../../../lib/state/metadata/image.ts";
@@ -81,6 +81,7 @@ export class TestBroker {
       fetchSessions: new FetchSessions(this.time, random, FETCH_SESSION_LIMITS),
       traffic: new Traffic(),
       recordCheck: { appliesTo: () => false },
+      memory: new MemoryBudget(512 << 20, this.time.deadlines),
       fetchBudget: new FetchBudget(this.time.deadlines, fetchBudgetBytes),
       delayedFetches: new DelayedFetches(this.time.deadlines),
     } as unknown as Services;

@@ -7,6 +7,7 @@ import { FetchSessions } from "../../../lib/broker/fetch/fetch_session.ts";
 import { HANDLERS, KafkaServer, type Services } from "../../../lib/broker/mod.ts";
 import { NodeSettings, resolveTopicConfig } from "../../../lib/config/mod.ts";
 import { createMemoryIo, type MemoryIo } from "../../../lib/io/memory/mod.ts";
+import { MemoryBudget } from "../../../lib/io/mod.ts";
 import {
   decodeResponse,
   type Draft,
@@ -66,6 +67,7 @@ class DataPort implements AsyncDisposable {
       fetchSessions: new FetchSessions(io.clock, io.random("fetch.session")),
       traffic: new Traffic(),
       recordCheck: { appliesTo: () => false },
+      memory: new MemoryBudget(Infinity, io.deadlines),
       fetchBudget: new FetchBudget(io.deadlines),
       delayedFetches: new DelayedFetches(io.deadlines),
     } as unknown as Services;

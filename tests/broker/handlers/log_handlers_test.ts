@@ -28,12 +28,14 @@ const TABLE = topicImage("table", 3, 1, { configs: new Map([["cleanup.policy", "
 const AWAY = topicImage("away", 4, 1, { partitions: [partitionState({ leader: 2, replicas: [], isr: [] })] });
 
 function broker() {
-  return new TestBroker({
+  const setup = new TestBroker({
     topics: [ORDERS, OFFSETS, TABLE],
     elsewhere: [AWAY],
     settings: ({ name }) =>
       name === "table" ? { ...SETTINGS, log: { ...LOG_SETTINGS, cleanupPolicy: { delete: false, compact: true } } } : SETTINGS,
   });
+  setup.time.soon = (fire) => void setImmediate(fire);
+  return setup;
 }
 
 /** Appends one batch with one record per timestamp. */
@@ -67,7 +69,7 @@ describe("ListOffsets", () => {
     );
   }
 
-  test("searches many partitions by timestamp over several turns of the event loop, but finds their ends at once", async () => {
+  test("searches two partitions by timestamp in a turn of the event loop, for all requests of a client, but finds their ends at once", async () => {
     const wide = topicImage("wide", 5, 30);
     const setup = new TestBroker({ topics: [wide] });
     const turns: (() => void)[] = [];
@@ -76,13 +78,14 @@ describe("ListOffsets", () => {
     expect((await all(-1)).length).toBe(30);
     let rows: readonly { readonly error: string; readonly partitionIndex: number }[] = [];
     void all(5).then((found) => rows = found);
+    void all(5);
     const searchesPerTurn: number[] = [];
-    for (let turn = 0; turn < 4; turn++) {
+    for (let turn = 0; turn < 31; turn++) {
       await new Promise((resolve) => setImmediate(resolve));
       searchesPerTurn.push(turns.length);
       for (const fire of turns.splice(0)) fire();
     }
-    expect(searchesPerTurn).toEqual([8, 8, 6, 0]);
+    expect(searchesPerTurn).toEqual([...Array(30).fill(2), 0]);
     expect(rows.map(({ error, partitionIndex }) => [error, partitionIndex])).toEqual(Array.from({ length: 30 }, (_, at) => ["NONE", at]));
   });
 

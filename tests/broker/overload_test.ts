@@ -264,3 +264,18 @@ describe("clients that do not finish their requests", () => {
     expect(honest.isPaused).toBe(false);
   });
 });
+
+test("a large request that has got memory keeps it while turns of the event loop are long", async () => {
+  const { connect, time } = port({ inFlightBytesSoft: 1_000_000, inFlightBytesResume: 600_000, turnMsMax: 50 });
+  const bytes = echoRequest(1, "now", { paddingBytes: 5_000_000 });
+  const [first, second] = [connect(), connect()];
+  for (const socket of [first, second]) socket.deliver(bytes.subarray(0, 1_100_000));
+  time.advance(10);
+  await time.settle();
+  expect([first.isPaused, second.isPaused]).toEqual([false, true]);
+  time.advance(10);
+  connect().deliver(echoRequest(1, "now"));
+  time.advance(20);
+  first.deliver(bytes.subarray(1_100_000, 1_200_000));
+  expect([first.isPaused, second.isPaused]).toEqual([false, true]);
+});

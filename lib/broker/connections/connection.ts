@@ -38,6 +38,8 @@ const THROTTLE_CHECK_MS = 1_000;
 const STRANGER_FRAME_BYTES_MAX = 512 * 1024;
 /** Added to the rank of such a caller, so that it gets memory after all others. */
 const STRANGER_RANK = 1e9;
+/** A larger frame usually arrives over several turns of the event loop. */
+const LONG_FRAME_BYTES = 256 * 1024;
 /** Replies report their memory in steps of this size, because a report for each small one costs too much. */
 const REPORT_STEP_BYTES = 8 * 1024;
 
@@ -264,7 +266,7 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
       this.#shared.memory.exceedsPart(this.replies.unanswered, this.replies.inProgressBytes) ||
       (apiKey !== null &&
         (!this.#shared.router.mayStart(apiKey, this.frameBytes, this) || this.#isThrottled(apiKey) ||
-          this.#shared.turnLimit.mustWait(this)));
+          (!this.#mustFinishFrame && this.#shared.turnLimit.mustWait(this))));
   }
 
   onRoom(): void {
@@ -387,6 +389,11 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
     this.#continueIfRoom();
     this.#watchFrame();
     this.#watchDrain();
+  }
+
+  /** A pause would pass the exemption on. Many large frames would then grow side by side, until the memory is exhausted. */
+  get #mustFinishFrame(): boolean {
+    return this.frameBytes > LONG_FRAME_BYTES && this.#shared.budget.isExempt(this) && !this.isStalled;
   }
 
   /** Returns true if the next request must wait because of a quota. In that case, reading resumes later. */

@@ -1,4 +1,5 @@
 /** The interface through which the broker uses a partition. The broker never uses the log directly. */
+import type { TopicConfig } from "../config/mod.ts";
 import type { Deadline } from "../io/deadline.ts";
 import type { BufferRef } from "../io/buffers.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
@@ -110,6 +111,7 @@ export interface Partition {
   readonly logStartOffset: number;
   readonly logEndOffset: number;
   readonly sizeBytes: number;
+  readonly settings: TopicConfig;
 
   /**
    * Validates a batch, adjusts its header and appends it. Runs synchronously, so batches are appended in call order.

@@ -49,6 +49,8 @@ import type { Services } from "../services.ts";
 const READ_MS = 30_000;
 /** Upper limit for `max_wait_ms`. Without it, a client could make a fetch wait for 24 days. */
 const WAIT_MS_MAX = 10 * 60_000;
+/** Many topics allow far larger batches than they have. Reserving that much would let only one fetch read at a time. */
+const BATCH_RESERVATION_BYTES_MAX = 8 * 1024 * 1024;
 /** A longer request reads each partition only once. A reader of one topic could otherwise cause any number of reads. */
 const REPEATED_TARGETS_MAX = 1_000;
 
@@ -234,7 +236,7 @@ async function read(
   for (const candidate of candidates) {
     const bytes = wantedBytes(candidate, reader);
     wanted += bytes;
-    if (bytes > 0) batchBytes = Math.max(batchBytes, Math.min(GRANT_BYTES_MIN, candidate.partition.sizeBytes));
+    if (bytes > 0) batchBytes = Math.max(batchBytes, firstBatchBytes(candidate.partition));
   }
   if (wanted === 0) return emptyResult(candidates, reader);
   const { fetchBudget } = context.services;
@@ -243,6 +245,11 @@ async function read(
   const result = await readRecords(candidates, reader, granted, context.deadline);
   result.bufferRefs.push(fetchBudget.settle(Math.max(granted, batchBytes), result.byteLength, context.connection));
   return result;
+}
+
+/** Estimates the size of a batch that is read whole, however little memory the fetch has got. */
+function firstBatchBytes({ settings, sizeBytes }: FetchCandidate["partition"]): number {
+  return Math.min(sizeBytes, BATCH_RESERVATION_BYTES_MAX, Math.max(GRANT_BYTES_MIN, settings.batch.maxMessageBytes));
 }
 
 function response(error: KafkaErrorName | null, sessionId: number, rows: readonly FetchRow[], context: RequestContext): FetchResponse {

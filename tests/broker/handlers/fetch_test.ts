@@ -2,11 +2,19 @@ import { describe, expect, test } from "bun:test";
 import type { RequestContext } from "../../../lib/broker/handler.ts";
 import { fetch } from "../../../lib/broker/handlers/fetch.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
-import { errorCode, errorName, type FetchRequest, type FetchResponse, type Uuid, ZERO_UUID } from "../../../lib/protocol/mod.ts";
+import {
+  encodeBatch,
+  errorCode,
+  errorName,
+  type FetchRequest,
+  type FetchResponse,
+  type Uuid,
+  ZERO_UUID,
+} from "../../../lib/protocol/mod.ts";
 import type { TopicImage } from "../../../lib/state/metadata/image.ts";
 import { CorruptLog } from "../../../lib/storage/errors.ts";
 import { metadataDelta, metadataImage, topicId, topicImage } from "../../replication/metadata.ts";
-import { batch, partitionState } from "../../replication/partition_setup.ts";
+import { batch, partitionState, SETTINGS } from "../../replication/partition_setup.ts";
 import { settle, type Setup, TestBroker } from "./broker_setup.ts";
 
 const ORDERS = topicImage("orders", 1, 4);
@@ -465,4 +473,15 @@ test("Fetch reads a partition only once if a long request repeats it", async () 
     return rows(await ask(setup, asked).reply).map(({ partition }) => partition);
   };
   expect([await partitionsOf(2), await partitionsOf(1_000)]).toEqual([[0, 0, 1], [0, 1]]);
+});
+
+test("Fetch lets only a few clients at once read a topic with very large batches", async () => {
+  const settings = () => ({ ...SETTINGS, batch: { ...SETTINGS.batch, maxMessageBytes: 30_000_000 } });
+  const setup = broker({ settings, fetchBudgetBytes: 32 << 20 });
+  const records = encodeBatch({ records: [{ key: null, value: new Uint8Array(10_000_000), timestamp: 1 }] });
+  expect(setup.partition(ORDERS).append(records, unpooled, { internal: false }).ok).toBe(true);
+  setup.storage.sync();
+  for (let count = 0; count < 30; count++) ask(setup, request([{}]));
+  await settle();
+  expect(Math.floor(setup.services.fetchBudget.usedBytes / records.length)).toBe(6);
 });

@@ -49,6 +49,10 @@ import type { Services } from "../services.ts";
 const READ_MS = 30_000;
 /** Upper limit for `max_wait_ms`. Without it, a client could make a fetch wait for 24 days. */
 const WAIT_MS_MAX = 10 * 60_000;
+/** Many topics allow far larger batches than they have. Reserving that much would let only one fetch read at a time. */
+const BATCH_RESERVATION_BYTES_MAX = 8 * 1024 * 1024;
+/** A longer request reads each partition only once. A reader of one topic could otherwise cause any number of reads. */
+const REPEATED_TARGETS_MAX = 1_000;
 
 export const fetch = handler<FetchRequest, FetchResponse>({
   api: Fetch,
@@ -167,6 +171,7 @@ function resolve(targets: readonly FetchTarget[], byId: boolean, services: Servi
   const { partitions, controller } = services;
   const candidates: FetchCandidate[] = [];
   const unknown: FetchRow[] = [];
+  const seen = targets.length > REPEATED_TARGETS_MAX ? new Set<FetchCandidate["partition"]>() : null;
   for (const target of targets) {
     const partition = replicaOf(target, partitions);
     if (partition === null) {
@@ -174,7 +179,10 @@ function resolve(targets: readonly FetchTarget[], byId: boolean, services: Servi
       if (topic === null) unknown.push(unknownRow(target, byId ? "UNKNOWN_TOPIC_ID" : "UNKNOWN_TOPIC_OR_PARTITION"));
       else if (topic.partitions[target.partition] === undefined) unknown.push(unknownRow(target, "UNKNOWN_TOPIC_OR_PARTITION"));
       else unknown.push(errorRow(target, "NOT_LEADER_OR_FOLLOWER"));
-    } else candidates.push({ target, partition });
+    } else if (seen?.has(partition) !== true) {
+      seen?.add(partition);
+      candidates.push({ target, partition });
+    }
   }
   return { candidates, unknown };
 }
@@ -228,15 +236,20 @@ async function read(
   for (const candidate of candidates) {
     const bytes = wantedBytes(candidate, reader);
     wanted += bytes;
-    if (bytes > 0) batchBytes = Math.max(batchBytes, Math.min(GRANT_BYTES_MIN, candidate.partition.sizeBytes));
+    if (bytes > 0) batchBytes = Math.max(batchBytes, firstBatchBytes(candidate.partition));
   }
   if (wanted === 0) return emptyResult(candidates, reader);
   const { fetchBudget } = context.services;
-  const granted = await fetchBudget.take(Math.max(1, Math.min(wanted, maxBytes)), context.connection, until, batchBytes);
+  const granted = await fetchBudget.take(Math.max(1, Math.min(wanted, maxBytes)), context.connection, until, batchBytes, context);
   if (granted === 0) return emptyResult(candidates, reader);
   const result = await readRecords(candidates, reader, granted, context.deadline);
   result.bufferRefs.push(fetchBudget.settle(Math.max(granted, batchBytes), result.byteLength, context.connection));
   return result;
+}
+
+/** Estimates the size of a batch that is read whole, however little memory the fetch has got. */
+function firstBatchBytes({ settings, sizeBytes }: FetchCandidate["partition"]): number {
+  return Math.min(sizeBytes, BATCH_RESERVATION_BYTES_MAX, Math.max(GRANT_BYTES_MIN, settings.batch.maxMessageBytes));
 }
 
 function response(error: KafkaErrorName | null, sessionId: number, rows: readonly FetchRow[], context: RequestContext): FetchResponse {

@@ -91,8 +91,8 @@ export function acceptedForm(setting: Setting): string {
   }
 }
 
-/** Hides the user, the password and the query of each URL in a text. A password may contain any character, so the last `@` ends it. */
-export const withoutUrlSecrets = (text: string): string => text.replace(/:\/\/.*@/s, "://…@").replace(/(:\/\/[^?]*\?).+/s, "$1…");
+/** Hides the user, the password, the query and the fragment of each URL in a text. A password may contain any character, so the last `@` ends it. */
+export const withoutUrlSecrets = (text: string): string => text.replace(/:\/\/.*@/s, "://…@").replace(/(:\/\/[^?#]*[?#]).+/s, "$1…");
 
 /** Parses a value and checks it against the type, bounds and accepted values of the setting. */
 export function parseValue(setting: Setting, text: string): Parsed<SettingValue> {

@@ -6,8 +6,6 @@ import type { Deadlines } from "./deadline.ts";
 import { MemoryPool } from "./memory_pool.ts";
 
 const MIB = 1024 * 1024;
-/** What one search by timestamp may decompress. Every producer can write a batch of a few KB that grows to this size. */
-export const TIMESTAMP_SEARCH_BYTES = 8 * MIB;
 
 /** Each share is a fraction of the node's memory, up to a size beyond which more memory does not help. */
 const SHARES = {
@@ -22,7 +20,7 @@ const SHARES = {
   /** Records that HTTP requests read, search or tail. */
   searches: { fraction: 1 / 16, bytesMax: 128 * MIB },
   /** Batches in which ListOffsets searches for a timestamp. */
-  timestampSearches: { fraction: 3 / 64, bytesMax: 4 * TIMESTAMP_SEARCH_BYTES },
+  timestampSearches: { fraction: 3 / 64, bytesMax: 384 * MIB },
   /** Registered schemas, and the caches of parsed ones. */
   registry: { fraction: 1 / 16, bytesMax: 256 * MIB },
 } as const;
@@ -34,6 +32,9 @@ export function memoryShare(use: MemoryUse, limitBytes: number): number {
   const { fraction, bytesMax } = SHARES[use];
   return Math.min(bytesMax, Math.floor(limitBytes * fraction));
 }
+
+/** Returns what one search by timestamp may decompress. Every producer can write a batch of a few KB that grows to this size. */
+export const timestampSearchBytes = (limitBytes: number): number => Math.floor(memoryShare("timestampSearches", limitBytes) / 3);
 
 export class MemoryBudget {
   /** All memory that the node may use. Infinity if it is unknown. */

@@ -18,7 +18,7 @@ export {
   SHARE_BOUNDS,
   type TimerHandle,
 } from "./deadline.ts";
-export { MemoryBudget, memoryShare, type MemoryUse, TIMESTAMP_SEARCH_BYTES } from "./memory_budget.ts";
+export { MemoryBudget, memoryShare, type MemoryUse, timestampSearchBytes } from "./memory_budget.ts";
 export { MemoryPool, type Reservation } from "./memory_pool.ts";
 export { SyncGate } from "./sync_gate.ts";
 export { nextTurn } from "./turns.ts";

@@ -3,7 +3,7 @@ import { type NodeId, toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
 import { type BrokerLimits, DEFAULT_LIMITS, FETCH_SESSION_LIMITS } from "../broker/mod.ts";
 import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
 import { type ControllerSettings, loneController, metadataRules, type RaftDriverSettings, raftSettingsFor } from "../controller/mod.ts";
-import { type Io, memoryShare } from "../io/mod.ts";
+import { type Io, memoryShare, timestampSearchBytes } from "../io/mod.ts";
 import type { RoundTrips } from "../peers/mod.ts";
 import { VERSION_LEVEL_MAX } from "../state/mod.ts";
 import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "../storage/mod.ts";
@@ -40,6 +40,7 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean, mem
     compactionBufferBytes: toNumberOrInfinity(settings.logCleanerDedupeBufferSize),
     indexCacheBytes: fitting(DEFAULT_STORAGE_SETTINGS.indexCacheBytes, memoryBytes, INDEX_CACHE_SHARE),
     recoveryMemoryBytes: fitting(DEFAULT_STORAGE_SETTINGS.recoveryMemoryBytes, memoryBytes, RECOVERY_SHARE),
+    searchedBytesMax: timestampSearchBytes(memoryBytes),
     scrubBytesPerSecond: toNumberOrInfinity(settings.logScrubBytesPerSecond),
     scrubIntervalMs: toNumberOrInfinity(settings.logScrubIntervalMs),
     log: logOf("storage"),

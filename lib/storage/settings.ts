@@ -109,6 +109,8 @@ export interface StorageSettings {
   readonly compactionBufferBytes: number;
   /** Maximum decompressed size of a batch for compaction and timestamp search. */
   readonly decompressedBytesMax: number;
+  /** A lower limit for the searches, which every reader can start. */
+  readonly searchedBytesMax: number;
 
   /** Rate at which the scrubber reads the segments. 0 disables the scrubber. */
   readonly scrubBytesPerSecond: number;
@@ -159,6 +161,7 @@ export const DEFAULT_STORAGE_SETTINGS: Omit<StorageSettings, "nodeId"> = {
   compactionPause: null,
   compactionBufferBytes: 32 * MIB,
   decompressedBytesMax: 128 * MIB,
+  searchedBytesMax: Infinity,
   scrubBytesPerSecond: 8 * MIB,
   scrubIntervalMs: 86_400_000,
   log() {},

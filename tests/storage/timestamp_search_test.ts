@@ -49,8 +49,8 @@ test("a batch that cannot be decompressed counts as one record with its first of
   expect((await largestTimestamp(damaged, null, range(0, 5)))?.offset).toBe(3);
 });
 
-test("a search decompresses at most 8 MiB, also if the headers of many batches announce a match", async () => {
-  const wide = { ...range(0, 100), decompressedBytesMax: 128 << 20 };
+test("a search decompresses no more than its limit, also if the headers of many batches announce a match", async () => {
+  const wide = { ...range(0, 100), decompressedBytesMax: 8 << 20 };
   const large = (baseOffset: number, valueBytes: number, compression: "none" | "zstd") => {
     const records = [10, 20].map((timestamp) => ({ key: null, value: new Uint8Array(valueBytes), timestamp }));
     return encodeBatch({ baseOffset, compression, records });

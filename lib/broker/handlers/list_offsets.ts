@@ -8,7 +8,7 @@
  * - A partition that occurs twice gets a single INVALID_REQUEST result. If the request version is too old for a special timestamp, the
  *   error is UNSUPPORTED_VERSION.
  */
-import { nextTurn, TIMESTAMP_SEARCH_BYTES } from "../../io/mod.ts";
+import { nextTurn, timestampSearchBytes } from "../../io/mod.ts";
 import {
   errorCode,
   type Int64,
@@ -89,7 +89,7 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
 /** A search decodes a whole batch. Dozens of them in one turn of the event loop would delay Raft's heartbeats, whoever has asked. */
 function inTurn<T>(search: () => Promise<T>, { services: { io, memory }, connection, deadline }: RequestContext): Promise<T> {
   const client = `${connection.principal} ${connection.remote.host}`;
-  return memory.timestampSearches.run(client, TIMESTAMP_SEARCH_BYTES, deadline, () => nextTurn(io).then(search));
+  return memory.timestampSearches.run(client, timestampSearchBytes(memory.limitBytes), deadline, () => nextTurn(io).then(search));
 }
 
 /** Groups the requested partitions by topic and removes duplicates. `repeated` contains the partitions that occur more than once. */

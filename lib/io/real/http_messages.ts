@@ -70,6 +70,7 @@ export function parseHead(text: string, scheme: "http" | "https"): RequestHead {
 /** Refuses the start of a head or line whose client would otherwise wait for the timeout. @throws {BadRequest} */
 export function refuseEndless(start: Buffer): void {
   if (start[0] === TLS_HANDSHAKE) throw new BadRequest(400, "This port does not use TLS: use http:// instead of https://");
+  if (start[0] === 0) throw new BadRequest(400, "This port expects HTTP: connect Kafka clients and other nodes to their own ports");
   if (start.includes("\n\n")) throw new BadRequest(400, "A line ends with LF alone: end each one with CR LF");
 }
 

@@ -138,7 +138,7 @@ export class StoredLog implements PartitionLog, Participant {
       whenFilesChanged: () => this.runExclusive(() => Promise.resolve()),
     });
     if (damage.isRepairable) this.store.onRecreated = (segment) => damage.suspectSegment(segment);
-    this.#reads = new LogReads(state, this.store, damage, storage.decompressedBytesMax);
+    this.#reads = new LogReads(state, this.store, damage, Math.min(storage.decompressedBytesMax, storage.searchedBytesMax));
     this.repair = new LogRepair(io, storage.log, state, this.store, damage, () => dependencies.changed(this));
     this.syncs = new LogSyncs(io, dependencies.syncs, state, this.store, damage);
   }

@@ -2,7 +2,7 @@
  * Finds records by timestamp. Decodes only batches whose header shows that they can contain the record. Independent of segments and
  * indexes. Sources: KIP-79, KIP-734.
  */
-import { type Deadline, TIMESTAMP_SEARCH_BYTES } from "../../io/mod.ts";
+import type { Deadline } from "../../io/mod.ts";
 import { addInt64, type Int64 } from "../../protocol/mod.ts";
 import {
   compressionOf,
@@ -69,7 +69,7 @@ export async function largestTimestamp(
   return best;
 }
 
-const budgetOf = (range: SearchRange) => ({ bytesLeft: Math.min(range.decompressedBytesMax, TIMESTAMP_SEARCH_BYTES) });
+const budgetOf = (range: SearchRange) => ({ bytesLeft: range.decompressedBytesMax });
 
 /**
  * Chooses one record of a batch, and keeps no other one in memory. A batch that is corrupt or exceeds the budget is treated as one record

@@ -2,6 +2,7 @@ import { afterEach, expect, test } from "bun:test";
 import { dlopen } from "bun:ffi";
 import type { Listener, Socket } from "../../lib/io/mod.ts";
 import { HostNames } from "../../lib/io/real/host_names.ts";
+import { SocketLimits } from "../../lib/io/real/libc.ts";
 import { bunTcp } from "../../lib/io/real/tcp_bun.ts";
 import { nodeTcp } from "../../lib/io/real/tcp_node.ts";
 
@@ -102,8 +103,9 @@ test("limitBuffers() limits the size of received chunks on Linux, and loses no b
   if (process.platform === "linux") expect(largest).toBeLessThanOrEqual(3 * 48 * 1024);
 });
 
-test("the clients of a listener send segments that fit the smallest socket buffer, on Linux", async () => {
-  for (const tcp of [bunTcp(null), nodeTcp(null, { next: 1 }, null)]) {
+test("with little memory, the clients of a listener send segments that fit the smallest socket buffer, on Linux", async () => {
+  const limits = new SocketLimits(512 * 1024 * 1024);
+  for (const tcp of [bunTcp(null, undefined, undefined, limits), nodeTcp(null, { next: 1 }, null, limits)]) {
     const listener = await tcp.listen({ host: "127.0.0.1", port: 0 }, accept);
     const client = await Bun.connect({ hostname: "127.0.0.1", port: listener.address.port, socket: { data() {} } });
     open.push(listener, client);

@@ -7,6 +7,8 @@ const [SOL_SOCKET, SO_SNDBUF, SO_RCVBUF, SO_BUF_LOCK] = [1, 7, 8, 72];
 const [IPPROTO_TCP, TCP_MAXSEG] = [6, 2];
 /** Larger than a jumbo frame, so it affects only the loopback interface. */
 const SEGMENT_BYTES_MAX = 16 * 1024;
+/** With this much memory, socket buffers get small only beside thousands of connections. Short segments cost a tenth of the throughput. */
+const AMPLE_MEMORY_BYTES = 4 * 1024 * 1024 * 1024;
 const MADV_HUGEPAGE = 14;
 const HUGE_PAGE_BYTES = 2 * 1024 * 1024;
 
@@ -59,7 +61,13 @@ export function hugePages(length: number): Uint8Array | null {
 
 /** Limits that Bun has no option for. They work only in Bun on Linux. If the kernel refuses, the socket works as before. */
 export class SocketLimits {
+  readonly #memoryBytes: number;
   #libc: ReturnType<typeof loadLibc> | undefined;
+
+  /** @param memoryBytes the memory that the process may use. */
+  constructor(memoryBytes = Infinity) {
+    this.#memoryBytes = memoryBytes;
+  }
 
   /** Sets the size of both buffers, which also limits a received chunk. Infinity restores the automatic sizes, from Linux 5.14 on. */
   limitBuffers(fd: number | undefined, bytes: number): void {
@@ -69,7 +77,7 @@ export class SocketLimits {
 
   /** Makes the clients of a listener send segments that fit a limited buffer. TCP would otherwise wait 200 ms before each segment. */
   limitSegments(listenerFd: number | undefined): void {
-    this.#set(listenerFd, IPPROTO_TCP, TCP_MAXSEG, SEGMENT_BYTES_MAX);
+    if (this.#memoryBytes < AMPLE_MEMORY_BYTES) this.#set(listenerFd, IPPROTO_TCP, TCP_MAXSEG, SEGMENT_BYTES_MAX);
   }
 
   #set(fd: number | undefined, level: number, name: number, value: number): void {

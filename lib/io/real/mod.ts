@@ -40,7 +40,7 @@ export function createRealIo({ onFatal, residentSoftLimitBytes = 0, memoryLimitB
     timers: relief?.timers ?? realTimers,
     random: () => realRandom,
     disk: createRealDisk(deadlines, relief, direct),
-    net: createRealNet(deadlines, relief),
+    net: createRealNet(deadlines, relief, limits.limitBytes),
     cpu: createCpu(deadlines),
     deadlines,
     memoryBytes,

@@ -12,6 +12,7 @@ import type { MemoryRelief } from "./garbage.ts";
 import { defaultGateways } from "./gateways.ts";
 import { HostNames } from "./host_names.ts";
 import { HttpServer } from "./http.ts";
+import { SocketLimits } from "./libc.ts";
 import { openFilesLimit } from "./proc.ts";
 import { isBun } from "./runtime.ts";
 import { type Accept, failed, isIpAddress } from "./tcp.ts";
@@ -19,11 +20,12 @@ import { bunTcp } from "./tcp_bun.ts";
 import { nodeTcp } from "./tcp_node.ts";
 import { readKeyFile } from "./tls_files.ts";
 
-export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null): Net {
+export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null, memoryBytes = Infinity): Net {
+  const socketLimits = new SocketLimits(memoryBytes);
   const ids = { next: 1 };
   const hostNames = new HostNames();
-  const node = nodeTcp(relief, ids, isBun ? hostNames : null);
-  const tcp = isBun ? bunTcp(relief, hostNames, ids) : node;
+  const node = nodeTcp(relief, ids, isBun ? hostNames : null, socketLimits);
+  const tcp = isBun ? bunTcp(relief, hostNames, ids, socketLimits) : node;
   const acceptorOf = async (tls: TlsServer) => new (await import("./tls.ts")).TlsAcceptor(tls);
   const dialTls = async (address: Address, open: Accept, tls: TlsClient, abandoned: AbortSignal) => {
     const { connectTls } = await import("./tls.ts");

@@ -8,8 +8,7 @@ import { type Accept, failed, FREED_BYTES_MIN, isIpAddress, KEEP_ALIVE_MS, plain
 /** Maximum number of IP addresses that `dial` tries in parallel for one host name. Bun uses the same limit. */
 const ATTEMPTS_MAX = 4;
 
-export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames(), ids = { next: 1 }): Tcp {
-  const limits = new SocketLimits();
+export function bunTcp(relief: MemoryRelief | null, hostNames = new HostNames(), ids = { next: 1 }, limits = new SocketLimits()): Tcp {
   const attach = (bun: Bun.Socket<BunSocket>, accept: Accept): void => {
     const socket = new BunSocket(ids.next++, bun, relief, limits);
     bun.data = socket;

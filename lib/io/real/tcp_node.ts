@@ -51,9 +51,14 @@ const lookupWith = (hostNames: HostNames): LookupFunction => (host, { all }, don
   }, (error) => done(error, []));
 
 /** @param hostNames resolves the hosts of `dialTls`. If null, the runtime does. */
-export function nodeTcp(relief: MemoryRelief | null, ids: { next: number }, hostNames: HostNames | null): NodeTcp {
+export function nodeTcp(
+  relief: MemoryRelief | null,
+  ids: { next: number },
+  hostNames: HostNames | null,
+  limits = new SocketLimits(),
+): NodeTcp {
   const buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX });
-  const shared = { buffers, relief, limits: new SocketLimits() };
+  const shared = { buffers, relief, limits };
   const attach = (net: NetSocket, accept: Accept, state?: Secured | "handshake"): NodeSocket => {
     return new NodeSocket(ids.next++, net, accept, shared, state);
   };

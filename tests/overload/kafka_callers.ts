@@ -24,7 +24,7 @@ const RECONNECT_MS = 1_000;
 /** The connections of a caller open in steps, to stay below the rate that a node accepts. */
 const OPEN_EVERY_MS = 4;
 
-/** Counts the flooding connections that have yet to log in. The floods and all other callers begin together, when it reaches 0. */
+/** Counts the connections of `LOGGED_IN_CALLERS` that have yet to log in. All callers begin together, when it reaches 0. */
 export const start = { missing: 0, ...Promise.withResolvers<void>() };
 
 /** What the floods have achieved in this process. */
@@ -57,6 +57,12 @@ async function logIn(socket: TLSSocket, { username, password }: Login): Promise<
   const scram = new ScramClient(MECHANISM, username, password, crypto.randomUUID());
   await handshake(socket);
   scram.verify(await authenticate(socket, scram.final(await authenticate(socket, scram.first))));
+}
+
+async function logInAndWait(socket: TLSSocket, login: Login): Promise<void> {
+  await logIn(socket, login);
+  if (--start.missing === 0) start.resolve();
+  await start.promise;
 }
 
 /** Keeps `count` connections open, spread over the nodes, and passes each to `use` with the index of its node. */
@@ -104,9 +110,7 @@ const flood = (connections: number, valueBytes: number, pipelined: number): Call
     return Buffer.concat(Array(pipelined).fill(framed(Produce, 9, { acks: -1, timeoutMs: 30_000, topicData })));
   });
   await withConnections(target, stop, connections, async (socket, node) => {
-    await logIn(socket, target.writer);
-    if (--start.missing === 0) start.resolve();
-    await start.promise;
+    await logInAndWait(socket, target.writer);
     const bytes = requests[node]!;
     let [replyBytes, unusedBytes] = [0, 0];
     socket.on("data", (chunk: Buffer) => {
@@ -135,9 +139,10 @@ export const leaveLoginUnfinished: Caller = (target, stop) => {
 
 /** Sends a request and never reads the response. */
 const sendAs = (user: "nobody" | "writer", connections: number, build: () => Buffer): Caller => (target, stop) => {
+  start.missing += connections;
   const bytes = build();
   return withConnections(target, stop, connections, async (socket) => {
-    await logIn(socket, target[user]);
+    await logInAndWait(socket, target[user]);
     socket.pause().write(bytes);
   });
 };
@@ -154,14 +159,16 @@ export const nameManyTopics = sendAs("writer", 3, () => metadataOf(32_000, 120))
 
 /** May read one topic: requests one byte, gets a whole batch each time, and never reads. */
 export const leaveFetchesUnread: Caller = async (target, stop) => {
+  const connections = 60;
+  start.missing += connections;
   const partitions = await floodPartitions(target);
-  await withConnections(target, stop, 60, async (socket, node) => {
+  await withConnections(target, stop, connections, async (socket, node) => {
     const topics = [{
       topic: FLOOD_TOPIC,
       topicId: ZERO_UUID,
       partitions: [{ partition: partitions[node], fetchOffset: 0, partitionMaxBytes: 1 }],
     }];
-    await logIn(socket, target.writer);
+    await logInAndWait(socket, target.writer);
     socket.pause().write(Buffer.concat(Array(1_000).fill(framed(Fetch, 12, { maxWaitMs: 500, minBytes: 1, maxBytes: 1, topics }))));
   });
 };
@@ -177,13 +184,5 @@ export const registerLargeSchemas: Caller = (target, signal) =>
     await Bun.sleep(50);
   });
 
-export const KAFKA_CALLERS = {
-  floodSmall,
-  floodLarge,
-  leaveLoginUnfinished,
-  sendHugeMetadata,
-  leaveMetadataUnread,
-  nameManyTopics,
-  leaveFetchesUnread,
-  registerLargeSchemas,
-};
+export const LOGGED_IN_CALLERS = { floodSmall, floodLarge, sendHugeMetadata, leaveMetadataUnread, nameManyTopics, leaveFetchesUnread };
+export const OTHER_CALLERS = { leaveLoginUnfinished, registerLargeSchemas };

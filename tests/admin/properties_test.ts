@@ -25,12 +25,12 @@ async function seed(): Promise<void> {
     });
     expect(reply.ok).toBe(true);
   }
-  const reset = await fetch(`${base}/v1/groups/billing/offsets/reset`, {
+  const reset = await fetch(`${base}/v1/groups/billing/offsets/reset?confirm=true`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ to: { kind: "earliest" }, topics: [{ topic: "orders", partitions: [0] }] }),
   });
-  expect(reset.ok).toBe(true);
+  expect(reset.ok, await reset.text()).toBe(true);
 }
 beforeAll(seed);
 

@@ -9,7 +9,7 @@ const MIB = 1024 * 1024;
 
 /** Each share is a fraction of the node's memory, up to a size beyond which more memory does not help. */
 const SHARES = {
-  /** What Kafka connections hold: received bytes, requests in progress and unsent responses, also before a login. */
+  /** Received bytes, requests in progress and unsent responses of Kafka connections. Connections without a login count too. */
   connections: { fraction: 3 / 16, bytesMax: 4096 * MIB },
   /** Fetched records that wait for their sockets. Clients that hold none may get half as much again. */
   fetches: { fraction: 1 / 16, bytesMax: 64 * MIB },

@@ -86,7 +86,7 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
   }),
 });
 
-/** A search decodes a whole batch. Dozens of them in one turn of the event loop would delay Raft's heartbeats, whoever has asked. */
+/** Queues the searches of all clients. Each decodes a whole batch, so many in one turn of the event loop would delay Raft's heartbeats. */
 function inTurn<T>(search: () => Promise<T>, { services: { io, memory }, connection, deadline }: RequestContext): Promise<T> {
   const client = `${connection.principal} ${connection.remote.host}`;
   return memory.timestampSearches.run(client, timestampSearchBytes(memory.limitBytes), deadline, () => nextTurn(io).then(search));

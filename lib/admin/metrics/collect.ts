@@ -80,11 +80,12 @@ function memory(scrape: Scrape, { services, server, meter }: AdminContext): void
   const { budget, buffers, connectionBytes, peerEvents } = server.stats;
   const { queuedBytes, unwrittenBytes, indexBytes } = services.storage.stats;
   const { fetchBudget, delayedFetches, fetchSessions } = services;
+  const { arrivingBodies, httpBodies, searches, searchResults, timestampSearches } = services.memory;
   const parts = {
     requests: budget.heldBytes + budget.partialBytes,
     connections: connectionBytes,
-    http_bodies: services.memory.httpBodies.usedBytes,
-    searches: services.memory.searches.usedBytes,
+    http_bodies: arrivingBodies.usedBytes + httpBodies.usedBytes,
+    searches: searches.usedBytes + searchResults.usedBytes + timestampSearches.usedBytes,
     request_buffers_idle: buffers.idleBytes,
     fetch_replies: fetchBudget.usedBytes,
     wal_queue: queuedBytes,

@@ -28,7 +28,7 @@ class Band {
   readonly #high: number;
 
   constructor(tally: Tally, brokers: readonly BrokerImage[]) {
-    const mean = meanOf(tally, brokers);
+    const mean = tally.meanOf(brokers);
     const slack = Math.floor(mean * COUNT_TOLERANCE);
     this.tally = tally;
     this.#low = Math.floor(mean) - slack;
@@ -49,9 +49,6 @@ class Band {
     return Math.max(0, this.#low - count, count - this.#high) ** 2;
   }
 }
-
-const meanOf = (tally: Tally, brokers: readonly BrokerImage[]): number =>
-  brokers.reduce((sum, { id }) => sum + tally.of(id), 0) / brokers.length;
 
 export class Goals {
   readonly #layout: Layout;
@@ -176,7 +173,7 @@ export class Goals {
 
   *#evenOutBytes(): Steps {
     const { bytes, targets, input } = this.#layout;
-    const mean = meanOf(bytes, targets);
+    const mean = bytes.meanOf(targets);
     const slack = Math.max(mean * BYTES_TOLERANCE, input.slackBytes);
     const isUneven = (from: NodeId, to: NodeId) =>
       bytes.of(from) - bytes.of(to) > slack && (bytes.of(from) > mean + slack || bytes.of(to) < mean - slack);

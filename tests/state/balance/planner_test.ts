@@ -201,6 +201,13 @@ test("new topics need no moves of replicas, and use as many racks as possible", 
   }));
 });
 
+test("the last partition of a new topic finds the emptiest brokers in different racks", () => {
+  const model = new Model([..."abcabc"]);
+  model.create("first", times(4), 2);
+  model.create("second", times(8), 2);
+  expect(model.perBroker()).toEqual(times(6, 4));
+});
+
 test("planMoves() plans for 100 brokers and 100,000 partitions in many steps", () => {
   const model = new Model(times(99).map((_, at) => "abc"[at % 3]!));
   const replicasOf = (at: number) => [0, 1, 2].map((next) => nodeId(1 + (at + next) % 99));

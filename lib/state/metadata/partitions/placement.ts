@@ -30,9 +30,10 @@ export class Placement {
     const topic = spreadOf(existing);
     const placed = Array.from({ length: count }, () => {
       const order = turned(ring, this.#partitionCount++);
+      const candidates = emptiestRacksFirst(order, { topic, cluster });
       const chosen: BrokerImage[] = [];
       while (chosen.length < replicationFactor) {
-        chosen.push(bestBroker(chosen.length < ring.length ? order : fenced, chosen, { topic, cluster })!);
+        chosen.push(bestBroker(chosen.length < ring.length ? candidates : fenced, chosen, { topic, cluster })!);
       }
       const active = order.filter((broker) => chosen.includes(broker)).map(({ id }) => id);
       const leader = least(active, (a, b) => topic.leaders.of(a) - topic.leaders.of(b) || cluster.leaders.of(a) - cluster.leaders.of(b))!;
@@ -62,6 +63,20 @@ function evenOutLeaders(placed: readonly NodeId[][], active: readonly NodeId[], 
     });
   const hasTooMany = (id: NodeId) => active.some((other) => leaders.of(other) <= leaders.of(id) - 2);
   for (const id of active) while (hasTooMany(id) && passOn(id, leaders.of(id) - 2, new Set(active)));
+}
+
+/**
+ * Orders brokers by the mean number of replicas in their rack, first of the topic and then of all topics. A partition has only one replica
+ * in each rack, so the last partition of a topic could otherwise find all the emptiest brokers in one rack.
+ */
+function emptiestRacksFirst(brokers: readonly BrokerImage[], { topic, cluster }: Spreads): readonly BrokerImage[] {
+  if (brokers.every(({ rack }) => rack === null)) return brokers;
+  const racks = Map.groupBy(brokers, ({ id, rack }) => rack ?? id).values();
+  const loads = new Map([...racks].flatMap((mates) => {
+    const load = { ofTopic: topic.replicas.meanOf(mates), ofAll: cluster.replicas.meanOf(mates) };
+    return mates.map((broker) => [broker, load] as const);
+  }));
+  return brokers.toSorted((a, b) => loads.get(a)!.ofTopic - loads.get(b)!.ofTopic || loads.get(a)!.ofAll - loads.get(b)!.ofAll);
 }
 
 /** Returns the order in which equally loaded brokers get the replicas of the cluster's partition number `turn`: round robin. */

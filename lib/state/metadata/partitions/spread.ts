@@ -10,6 +10,9 @@ export class Tally {
   of(id: NodeId): number {
     return this.#byId.get(id) ?? 0;
   }
+  meanOf(brokers: readonly BrokerImage[]): number {
+    return brokers.reduce((sum, { id }) => sum + this.of(id), 0) / brokers.length;
+  }
   add(id: NodeId, amount: number): void {
     this.#byId.set(id, this.of(id) + amount);
   }

@@ -91,8 +91,12 @@ export function acceptedForm(setting: Setting): string {
   }
 }
 
+/** The user and password of a URL whose scheme is missing. Principals and mapping rules have the same form. */
+const BARE_CREDENTIALS = /(?<=^|[\s,])(?!User:|RULE:)[^\s,:@]+:(?!\/\/)[^\s,]*@/g;
+
 /** Hides the user, the password, the query and the fragment of each URL in a text. A password may contain any character, so the last `@` ends it. */
-export const withoutUrlSecrets = (text: string): string => text.replace(/:\/\/.*@/s, "://…@").replace(/(:\/\/[^?#]*[?#]).+/s, "$1…");
+export const withoutUrlSecrets = (text: string): string =>
+  text.replace(/:\/\/.*@/s, "://…@").replace(/(:\/\/[^?#]*[?#]).+/s, "$1…").replace(BARE_CREDENTIALS, "…@");
 
 /** Parses a value and checks it against the type, bounds and accepted values of the setting. */
 export function parseValue(setting: Setting, text: string): Parsed<SettingValue> {

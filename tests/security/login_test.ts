@@ -345,3 +345,15 @@ describe("password checks", () => {
     expect(await client.authenticate(encodePlain("alice", "alice-secret"))).toBe("closed");
   });
 });
+
+test("strangers from a few addresses cannot keep other clients from logging in", async () => {
+  const port = new LoginPort();
+  const known = port.connect("10.0.1.0");
+  expect(await known.logIn("PLAIN", "alice", "alice-secret")).toBe("NONE");
+  const strangers = Array.from({ length: 2_000 }, (_, at) => port.connect(`10.0.1.${at % 4}`));
+  expect(strangers.filter(({ socket }) => !socket.isClosed).length).toBe(1_024);
+  expect(await port.connect("10.0.0.9").logIn("PLAIN", "alice", "alice-secret")).toBe("NONE");
+  expect([strangers[0]!.socket.isClosed, strangers[1]!.socket.isClosed, known.socket.isClosed]).toEqual([true, false, false]);
+  expect(port.lines).toContain("1024 connections have not finished their TLS handshake or login");
+  expect(port.connect("10.0.1.0").socket.isClosed).toBe(false);
+});

@@ -158,6 +158,11 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
     return { receivedBytes: this.#frames.bytesRead, sentBytes: this.replies.sentBytes };
   }
 
+  /** Whether the TLS handshake or the first login is unfinished. */
+  get isNewcomer(): boolean {
+    return this.earlyBytesMax !== undefined || (this.#tls !== undefined && this.#socket.tls === undefined);
+  }
+
   get state(): ConnectionState {
     return {
       info: this.info,

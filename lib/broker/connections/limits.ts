@@ -51,6 +51,8 @@ export interface BrokerLimits {
   /** Maximum number of open connections. Further connections are closed at once. */
   readonly connectionsMax: number;
   readonly connectionsPerIpMax: number;
+  /** Maximum number of connections that are in their TLS handshake or their login. More would not finish before their deadlines. */
+  readonly newcomersMax: number;
   /** Maximum number of new connections per second. */
   readonly acceptsPerSecondMax: number;
   /** Once requests have occupied one turn of the event loop for this long, further requests wait for the next turn. Those of heavy clients wait sooner. */
@@ -82,6 +84,7 @@ export const DEFAULT_LIMITS: BrokerLimits = {
   idleMs: 600_000,
   connectionsMax: 10_000,
   connectionsPerIpMax: 1_000,
+  newcomersMax: 1_024,
   acceptsPerSecondMax: 500,
   turnMsMax: Infinity,
 };

@@ -79,6 +79,8 @@ export class KafkaServer {
   readonly #rate: AcceptRate;
   readonly #listeners: Listener[] = [];
   readonly #connections = new Set<Connection>();
+  /** Oldest first. A connection that is no longer a newcomer is removed only when the set is full. */
+  readonly #newcomers = new Set<Connection>();
   readonly #perIp = new Map<string, number>();
   /** Statistics per listener: the number of connections accepted so far, and the bytes transferred by those that have since closed. */
   readonly #past = new Map<string, { accepted: number; receivedBytes: number; sentBytes: number }>();
@@ -234,7 +236,8 @@ export class KafkaServer {
   }
 
   #accept(socket: Socket, listener: string, tls: ListenerTls | undefined) {
-    const reason = this.#refusalFor(socket.remote.host);
+    const isNewcomer = tls !== undefined || this.#shared.loginListeners.has(listener);
+    const reason = this.#refusalFor(socket.remote.host) ?? (isNewcomer ? this.#makeRoomForNewcomer(socket.remote.host) : null);
     if (reason !== null) {
       this.#refused++;
       this.#io.coveragePoint("broker.connection.refused");
@@ -251,6 +254,7 @@ export class KafkaServer {
     this.#perIp.set(socket.remote.host, (this.#perIp.get(socket.remote.host) ?? 0) + 1);
     const connection = new Connection(this.#shared, socket, listener, tls);
     this.#connections.add(connection);
+    if (isNewcomer) this.#newcomers.add(connection);
     return connection;
   }
 
@@ -265,7 +269,26 @@ export class KafkaServer {
     return null;
   }
 
+  /**
+   * Keeps strangers from taking all connections, and the memory of their TLS sessions. At the limit, the address with the most newcomers
+   * loses its oldest one. Among equal addresses the older connections stay, so that a crowd of ordinary clients makes progress.
+   * @returns why the connection is refused, or null.
+   */
+  #makeRoomForNewcomer(ip: string): string | null {
+    const { newcomersMax } = this.#limits;
+    if (this.#newcomers.size < newcomersMax) return null;
+    for (const connection of this.#newcomers) if (!connection.isNewcomer) this.#newcomers.delete(connection);
+    if (this.#newcomers.size < newcomersMax) return null;
+    const byIp = Map.groupBy(this.#newcomers, ({ info }) => info.remote.host);
+    const most = byIp.values().reduce((most, next) => next.length > most.length ? next : most);
+    const why = `${newcomersMax} connections have not finished their TLS handshake or login`;
+    if (most.length <= (byIp.get(ip)?.length ?? 0) + 1) return why;
+    most[0]!.abort("tooManyConnections", `${why}, and this address has most of them`);
+    return null;
+  }
+
   #forget(connection: Connection): void {
+    this.#newcomers.delete(connection);
     if (!this.#connections.delete(connection)) return;
     const { listener, remote: { host: ip } } = connection.info;
     const past = this.#past.get(listener)!;

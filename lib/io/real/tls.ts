@@ -17,8 +17,6 @@ import { contextOptions } from "./tls_options.ts";
 const HANDSHAKE_MS = 10_000;
 /** A handshake takes 2 to 13 ms of the event loop. Without a limit, a burst would delay heartbeats until the node is fenced. */
 export const HANDSHAKES_PER_TURN = 8;
-/** Maximum number of unfinished handshakes of a listener. Further connections are closed. */
-const HANDSHAKES_MAX = 10_000;
 /** Maximum number of client certificates that may resume a session on Deno. The least recently used one is forgotten first. */
 const VERIFIED_MAX = 10_000;
 const HANDSHAKE_RECORD = 22;
@@ -34,7 +32,7 @@ type Done = (result: Secured | string | null) => void;
 /** The method is missing before Node.js 20.18. A trust store must then contain the root. */
 type NodeServer = { readonly _sharedCreds: { readonly context: { setAllowPartialTrustChain?(): void } } };
 
-/** Runs the server's side of the handshakes of one listener. */
+/** Runs the server's side of the handshakes of one listener. The listener limits their number. */
 export class TlsAcceptor {
   readonly #options: TlsServer;
   readonly #handshakeMs: number;
@@ -89,7 +87,6 @@ export class TlsAcceptor {
     };
     // An error of the TLS layer follows the close event, and has the better reason.
     tcp.on("data", onData).on("error", onLeft).on("end", onLeft).on("close", () => realTimers.soon(onLeft));
-    if (this.#unfinished.size > HANDSHAKES_MAX) this.#finish(tcp, `${HANDSHAKES_MAX} other handshakes are unfinished`);
   }
 
   #scheduleTurn(): void {

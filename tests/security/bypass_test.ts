@@ -5,7 +5,16 @@ import { openCluster } from "../../lib/client/mod.ts";
 import { describeConfigs, loadSettings, NodeSettings } from "../../lib/config/mod.ts";
 import { STANDARD_AUTHORIZER } from "../../lib/config/security/acl_settings.ts";
 import { unpooled } from "../../lib/io/mod.ts";
-import { encodeBatch, ExportUsers, FindCoordinator, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../lib/protocol/mod.ts";
+import {
+  AlterUserScramCredentials,
+  encodeBatch,
+  errorName,
+  ExportUsers,
+  FindCoordinator,
+  ImportUsers,
+  OFFSETS_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from "../../lib/protocol/mod.ts";
 import { Admin, Broker, type BrokerOptions, Producer } from "../../mod.ts";
 import { io } from "../client/setup.ts";
 import { KafkaClient } from "../node/kafka_client.ts";
@@ -120,9 +129,34 @@ test.each<[string, Record<string, string>]>([
   expect([await exported("alice"), await exported("admin")]).toEqual([expect.stringContaining('add User:alice to "super.users"'), 4]);
 });
 
+test("without an authorizer, a user cannot become a super user by setting its password", async () => {
+  await using node = await start("127.0.0.1", { users, settings: { "super.users": "User:admin;User:absent" } });
+  const sasl = { mechanism: "PLAIN", username: "alice", password: users.alice } as const;
+  await using cluster = openCluster(io, { ...at(node.broker), sasl });
+  const options = { deadline: io.deadlines.in("test", 30_000) };
+  const key = new Uint8Array(32);
+  const setPassword = async (user: string): Promise<unknown[]> => {
+    const common = { mechanism: 1, iterations: 4096 };
+    const upsertions = [{ ...common, name: user, salt: key, saltedPassword: key }];
+    const altered = await cluster.call("any", AlterUserScramCredentials, { deletions: [], upsertions }, options);
+    const credentials = [{ ...common, user, salt: key.toBase64(), storedKey: key.toBase64(), serverKey: key.toBase64() }];
+    const imported = await cluster.call("any", ImportUsers, { credentials }, options);
+    return [errorName(altered.results[0]!.errorCode), errorName(imported.errorCode), await putPassword("alice", user)];
+  };
+  const putPassword = async (caller: keyof typeof users, user: string) => {
+    const headers = { ...basic(caller), "content-type": "application/json" };
+    const url = `http://127.0.0.1:${node.ports.admin}/v1/users/${user}`;
+    return (await fetch(url, { method: "PUT", headers, body: JSON.stringify({ password: "new-secret" }) })).status;
+  };
+  const refused = ["CLUSTER_AUTHORIZATION_FAILED", "CLUSTER_AUTHORIZATION_FAILED", 403];
+  expect([await setPassword("admin"), await setPassword("absent")]).toEqual([refused, refused]);
+  expect([await setPassword("bob"), await putPassword("admin", "absent")]).toEqual([["NONE", "NONE", 200], 200]);
+});
+
 test("no message or description of a setting shows the secrets in a URL", () => {
   const names = ["sasl.oauthbearer.jwks.endpoint.url", "admin.origins", "listeners", "num.partitions", "metric.reporters"];
-  for (const url of ["https://bob:hunter2@id.example/keys", "https://bob:a@/hunter2@id.example", "https://id.example/keys?key=hunter2"]) {
+  const urls = ["https://bob:hunter2@id.example/keys", "https://bob:a@/hunter2@id.example", "https://id.example/keys?key=hunter2"];
+  for (const url of [...urls, "bob:hunter2@id.example/keys"]) {
     for (const name of names) {
       const loaded = loadSettings({ flags: new Map([[name, url]]) });
       const config = new NodeSettings(loaded.given);
@@ -131,3 +165,11 @@ test("no message or description of a setting shows the secrets in a URL", () => 
     }
   }
 });
+
+test.each([["super.users", "User:a@EXAMPLE.COM;User:b@EXAMPLE.COM"], ["controller.quorum.voters", "1@a:9093,2@b:9093"]])(
+  "%s is shown in full, although it looks like a URL with a password",
+  (name, value) => {
+    const config = new NodeSettings(loadSettings({ flags: new Map([[name, value]]) }).given);
+    expect(JSON.stringify(describeConfigs("broker", new Map(), config))).toContain(value);
+  },
+);

@@ -47,12 +47,13 @@ export const scramCredentials: readonly AnyHandler[] = [
   handler({
     api: AlterUserScramCredentials,
     access: onCluster("alter"),
-    async handle(request, { services: { controller }, deadline }) {
+    async handle(request, { services: { controller, authorizer }, connection, deadline }) {
       const changes = [...request.deletions, ...request.upsertions];
       if (changes.length > CHANGES_MAX) return refuseAll(request, "POLICY_VIOLATION", `Send at most ${CHANGES_MAX} changes per request`);
       // The request's bytes are valid only until the first `await`.
       const users = Array.from(Map.groupBy(changes, ({ name }) => name), ([user, ofUser]) => {
-        const problem = problemOf(user, ofUser);
+        const refusal = ofUser.every(isDeletion) ? null : authorizer.refusalOfPassword(connection, user);
+        const problem: Problem | null = refusal === null ? problemOf(user, ofUser) : ["CLUSTER_AUTHORIZATION_FAILED", refusal];
         return { user, problem, records: problem === null ? ofUser.map(recordOf) : [], deletions: ofUser.filter(isDeletion) };
       });
       await controller.current(deadline);

@@ -35,7 +35,11 @@ export const exportUsers = handler({
 export const importUsers = handler({
   api: ImportUsers,
   access: onCluster("alter"),
-  async handle(request, { services: { controller }, deadline }) {
+  async handle(request, { services: { controller, authorizer }, connection, deadline }) {
+    for (const { user } of request.credentials) {
+      const refusal = authorizer.refusalOfPassword(connection, user);
+      if (refusal !== null) return outcome("CLUSTER_AUTHORIZATION_FAILED", refusal);
+    }
     const invalid = request.credentials.find((credential) => !isValid(credential));
     if (invalid !== undefined) return outcome("UNACCEPTABLE_CREDENTIAL", `The keys of user "${invalid.user}" are invalid`);
     const records = request.credentials.map(({ user, mechanism, ...credential }): AccessRecord => (

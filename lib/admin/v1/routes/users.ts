@@ -3,6 +3,7 @@ import { z } from "@hono/zod-openapi";
 import { PASSWORD_LENGTH_MAX, passwordChanges, type Services, USER_NAME_LENGTH_MAX } from "../../../broker/mod.ts";
 import { SCRAM_MECHANISMS } from "../../../protocol/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
+import { problemOf } from "../../problem.ts";
 import { onCluster } from "../access.ts";
 import { changeAccess, requireCurrentMetadata } from "../change_access.ts";
 import type { Api } from "../operation.ts";
@@ -60,7 +61,9 @@ function changingRoutes(api: Api, services: Services): void {
     answer: User,
     answers: { 200: "The user" },
     problems: [507],
-  }, async ({ params, body, deadline }) => {
+  }, async ({ params, body, caller, deadline }) => {
+    const refusal = services.authorizer.refusalOfPassword(caller, params.user);
+    if (refusal !== null) throw new Refused(problemOf("not-authorized", refusal));
     await changeAccess(services, passwordChanges(services.io, params.user, body.password), deadline);
     return { status: 200, body: { name: params.user, mechanisms: SCRAM_MECHANISMS } };
   });

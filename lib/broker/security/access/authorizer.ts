@@ -11,7 +11,7 @@ import {
   authorize,
   authorizeAny,
 } from "../../../state/mod.ts";
-import { type Caller, EMBEDDING_CALLER, NODE_CALLER } from "../../call.ts";
+import { ANONYMOUS, type Caller, EMBEDDING_CALLER, NODE_CALLER } from "../../call.ts";
 import { DenialLog } from "./denial_log.ts";
 
 /** Maximum number of cached decisions. A full cache is emptied. */
@@ -90,6 +90,15 @@ export class Authorizer {
     });
     // Without an authorizer, every caller can store ACLs over HTTP.
     return reason === "super-user" || (this.isOn && !this.#settings.authorizerLogOnly && isAllowed && reason === "acl");
+  }
+
+  /**
+   * Returns why a caller who may alter the cluster must not set a user's password, or null. Otherwise every user of a lenient cluster could
+   * make itself an administrator. A listener without logins is exempt, because that is where the first super user gets its password.
+   */
+  refusalOfPassword(caller: Caller, user: string): string | null {
+    const isAllowed = !this.#rules.superUsers.has(`User:${user}`) || caller.principal === ANONYMOUS || this.isAdministrator(caller);
+    return isAllowed ? null : `Cannot set the password of the super user "${user}" as ${caller.principal}: log in as one of "super.users"`;
   }
 
   /** Returns false if the settings and the ACLs allow a principal nothing at all. */

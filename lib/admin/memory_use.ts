@@ -1,14 +1,10 @@
-/** Estimates the memory of HTTP requests, and names the client that it counts for. */
-import { ANONYMOUS, type Caller } from "../broker/mod.ts";
+/** Estimates the memory of HTTP requests. */
 
 /** JSON is in memory as bytes, as text with up to two bytes for each character, and as parsed strings. */
 export const JSON_COPIES = 4;
 /** Memory of a parsed value or field. 1 MB of empty objects needs 25 MB, and validation makes a copy. */
 const VALUE_BYTES = 64;
 const [COMMA, COLON, BRACKET, BRACE] = new TextEncoder().encode(",:[{");
-
-/** Returns the name under which a caller shares memory and live tails with others: the user, or else the address. */
-export const clientOf = ({ principal, remote }: Caller): string => principal === ANONYMOUS ? remote.host : principal;
 
 /** Returns the memory that JSON needs once it is parsed. Strings count in the same way, because a schema is JSON in a string. */
 export function parsedBytesOf(json: Uint8Array): number {

@@ -2,9 +2,9 @@
  * Reads the body of a request within the node's memory budget. A large body first waits for memory to arrive in. Only a complete body
  * waits for the memory of its parsed values, so a slow sender cannot delay the small requests of others.
  */
-import type { Call } from "../broker/mod.ts";
+import { type Call, clientOf } from "../broker/mod.ts";
 import { DeadlineExceeded, type Io, type MemoryBudget, narrow, type Reservation } from "../io/mod.ts";
-import { clientOf, parsedBytesOf } from "./memory_use.ts";
+import { parsedBytesOf } from "./memory_use.ts";
 import type { HttpProblem } from "./problem.ts";
 
 /** Maximum size of a request body (HAZARDS S3). The HTTP server has its own, higher limit. */

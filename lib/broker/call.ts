@@ -63,3 +63,6 @@ export interface ConnectionInfo extends Caller {
 
 /** Returned by a handler if the request has no response (Produce with acks=0). */
 export const NO_REPLY: unique symbol = Symbol("no reply");
+
+/** Returns the name under which a caller shares memory and live tails with others: the user, or else the address. */
+export const clientOf = ({ principal, remote }: Caller): string => principal === ANONYMOUS ? remote.host : principal;

@@ -4,7 +4,7 @@ export { Authorizer } from "./security/access/authorizer.ts";
 export { guarded } from "./security/access/guard.ts";
 export { checkedByHandler } from "./security/access/rules.ts";
 export { AdvertisedCheck } from "./metadata/advertised_check.ts";
-export { ANONYMOUS, type Call, type Caller, EMBEDDING_CALLER, NO_ADDRESS, NODE_CALLER } from "./call.ts";
+export { ANONYMOUS, type Call, type Caller, clientOf, EMBEDDING_CALLER, NO_ADDRESS, NODE_CALLER } from "./call.ts";
 export { isUnexpected, kafkaErrorOf } from "./error_mapping.ts";
 export type { ConnectionState } from "./connections/connection.ts";
 export { deleteRecordsBefore } from "./operations/delete_records.ts";

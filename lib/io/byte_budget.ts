@@ -3,10 +3,11 @@
  * buffers.
  *
  * A fully received request ("held" bytes) is released once it has been handled. A partly received request ("partial" bytes) can stay in
- * memory for a long time if the client is slow. Three rules keep slow and busy clients from blocking the broker:
+ * memory for a long time if the client is slow. Four rules keep slow and busy clients from blocking the broker:
  * - A connection that has no partial request to continue pauses only if the held bytes alone exceed the soft limit.
  * - If connections stay paused only because of partial bytes, a few at a time may exceed the soft limit to finish their requests.
  * - The paused connection with the least load resumes first.
+ * - Each client may also finish one request of ordinary size out of turn. Otherwise one client could take all turns with slow requests.
  */
 import { invariant } from "../invariant.ts";
 
@@ -14,6 +15,9 @@ import { invariant } from "../invariant.ts";
 const EXEMPT_SHARE = 1 / 2;
 /** A reader gets a whole chunk, however short its request is. So the number of such requests is limited too. */
 const EXEMPT_READERS_MAX = 16;
+/** Limits for the requests that are finished out of turn: their number, and the size of each as a fraction of `resumeBytes`. */
+const OUT_OF_TURN_MAX = 16;
+const ORDINARY_SHARE = 1 / 8;
 
 export interface ByteBudgetLimits {
   /** Soft limit: connections stop reading while more request bytes than this are in memory. */
@@ -29,6 +33,8 @@ export interface ByteBudgetLimits {
 export interface ByteReader {
   /** Orders the paused connections. A lower value resumes first. */
   readonly loadRank: number;
+  /** The same for all connections of one client. Null if the connection must never go out of turn. */
+  readonly client: string | null;
   /** Length of the frame that is arriving, or 0. */
   readonly frameBytes: number;
   /** Called once after each `waitForRoom`, when memory is available again. The connection must then continue to read. */
@@ -49,13 +55,18 @@ export class ByteBudget {
   #held = 0;
   #partial = 0;
   #pauses = 0;
-  /** Connections that have stopped reading until memory is available. */
-  readonly #queue = new Set<ByteReader>();
+  /** Connections that have stopped reading until memory is available, with their client if they may go out of turn. */
+  readonly #queue = new Map<ByteReader, string | null>();
+  readonly #queueByClient = new Map<string, Set<ByteReader>>();
   /** Cached result of `#nextReader`. */
   #next: ByteReader | null = null;
-  /** The connections that may exceed the soft limit to finish their current request, with its length. */
-  readonly #exempt = new Map<ByteReader, number>();
-  #exemptBytes = 0;
+  /** The connections that may exceed the soft limit to finish their current request. Those in neither map below were passed over. */
+  readonly #exempt = new Set<ByteReader>();
+  /** The exempt connections whose turn it is, with the length of their request. */
+  readonly #inTurn = new Map<ByteReader, number>();
+  #inTurnBytes = 0;
+  /** The connections that are exempt out of turn, with their client. */
+  readonly #outOfTurn = new Map<ByteReader, string>();
   #waking = false;
 
   constructor(limits: ByteBudgetLimits) {
@@ -80,7 +91,7 @@ export class ByteBudget {
     return this.#exempt.size > 0 && this.#exempt.has(reader);
   }
   isPassedOver(reader: ByteReader): boolean {
-    return this.#exempt.get(reader) === 0;
+    return this.#exempt.has(reader) && !this.#inTurn.has(reader) && !this.#outOfTurn.has(reader);
   }
   get hasLine(): boolean {
     return this.#queue.size > 0;
@@ -125,24 +136,26 @@ export class ByteBudget {
   waitForRoom(reader: ByteReader): void {
     if (this.#queue.has(reader)) return;
     this.#pauses++;
-    this.#queue.add(reader);
+    const client = reader.frameBytes <= this.#limits.resumeBytes * ORDINARY_SHARE ? reader.client : null;
+    this.#queue.set(reader, client);
+    if (client !== null) this.#queueByClient.set(client, (this.#queueByClient.get(client) ?? new Set<ByteReader>()).add(reader));
     if (this.#next !== null && reader.loadRank < this.#next.loadRank) this.#next = reader;
     this.#wake();
   }
 
   /** Lets other readers go ahead of an exempt one that is slow. It may still finish its request. */
   passOver(reader: ByteReader): void {
-    this.#exemptBytes -= this.#exempt.get(reader)!;
-    this.#exempt.set(reader, 0);
+    this.#inTurnBytes -= this.#inTurn.get(reader) ?? 0;
+    this.#inTurn.delete(reader);
+    this.#outOfTurn.delete(reader);
     this.#wake();
   }
 
   /** Removes a reader from the queue, and ends its exemption. */
   forget(reader: ByteReader): void {
     this.#dequeue(reader);
-    this.#exemptBytes -= this.#exempt.get(reader) ?? 0;
     this.#exempt.delete(reader);
-    this.#wake();
+    this.passOver(reader);
   }
 
   #wake(): void {
@@ -161,10 +174,23 @@ export class ByteBudget {
       const reader = this.#next ??= this.#nextReader();
       if (this.#held + this.#partial > resumeBytes) {
         const bytes = Math.max(reader.frameBytes, Math.floor(resumeBytes * EXEMPT_SHARE / EXEMPT_READERS_MAX));
-        if (this.#exemptBytes > 0 && this.#exemptBytes + bytes > resumeBytes * EXEMPT_SHARE) return;
-        this.#exempt.set(reader, bytes);
-        this.#exemptBytes += bytes;
+        if (this.#inTurnBytes > 0 && this.#inTurnBytes + bytes > resumeBytes * EXEMPT_SHARE) return this.#letThroughOutOfTurn();
+        this.#exempt.add(reader);
+        this.#inTurn.set(reader, bytes);
+        this.#inTurnBytes += bytes;
       }
+      this.#dequeue(reader);
+      reader.onRoom();
+    }
+  }
+
+  #letThroughOutOfTurn(): void {
+    for (const [client, readers] of this.#queueByClient) {
+      if (this.#outOfTurn.size >= OUT_OF_TURN_MAX) return;
+      if (this.#outOfTurn.values().some((other) => other === client)) continue;
+      const reader = readers.values().next().value!;
+      this.#exempt.add(reader);
+      this.#outOfTurn.set(reader, client);
       this.#dequeue(reader);
       reader.onRoom();
     }
@@ -172,11 +198,17 @@ export class ByteBudget {
 
   /** Returns the queued reader with the least load. Of equal ones, returns the first. */
   #nextReader(): ByteReader {
-    return this.#queue.values().reduce((least, reader) => reader.loadRank < least.loadRank ? reader : least);
+    return this.#queue.keys().reduce((least, reader) => reader.loadRank < least.loadRank ? reader : least);
   }
 
   #dequeue(reader: ByteReader): void {
+    const client = this.#queue.get(reader) ?? null;
     this.#queue.delete(reader);
+    if (client !== null) {
+      const readers = this.#queueByClient.get(client)!;
+      readers.delete(reader);
+      if (readers.size === 0) this.#queueByClient.delete(client);
+    }
     if (reader === this.#next) this.#next = null;
   }
 }

@@ -247,6 +247,23 @@ describe("clients that do not finish their requests", () => {
     expect([honest.isClosed, stalled.some(({ isClosed }) => isClosed)]).toEqual([false, true]);
   });
 
+  test.each([["one large request", 1, 5_000_000], ["many small requests", 200, 70_000]])(
+    "do not make other clients wait, with %s",
+    async (_name, count, paddingBytes) => {
+      const { connect, time } = port({ ...limits, inFlightBytesHard: 100 * MIB });
+      const slow = Array.from({ length: count }, () => connect("10.0.0.66"));
+      for (const socket of slow) socket.deliver(request(paddingBytes).subarray(0, paddingBytes / 2));
+      const [bulk, bytes] = [connect(), request(70_000)];
+      for (let round = 0; round < 20; round++) {
+        bulk.deliver(bytes.subarray(0, 30_000));
+        await time.settle();
+        expect(bulk.isPaused).toBe(false);
+        bulk.deliver(bytes.subarray(30_000));
+      }
+      expect([repliesOf(bulk), slow.some(({ isClosed }) => isClosed)]).toEqual([20, false]);
+    },
+  );
+
   test("cannot announce large ones without any permission, and get memory last", async () => {
     const config = new NodeSettings(new Map([["authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"]]));
     const { connect, time, access } = fakePort([new EchoDesk().handler], limits, config);

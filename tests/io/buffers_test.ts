@@ -112,6 +112,7 @@ describe("ByteBudget", () => {
   const limits = { softBytes: 100, resumeBytes: 60 };
   const reader = (name: string, log: string[], loadRank = 0, frameBytes = 50) => ({
     loadRank,
+    client: null,
     frameBytes,
     onRoom: () => void log.push(name),
   });

@@ -1,7 +1,7 @@
 /** Responses with server-sent events (HTML Standard, section 9.2). Limits their number, and ends them when the node stops. */
 import type { Io, Timer } from "../../io/mod.ts";
 import { loginRequired } from "../denial.ts";
-import { clientOf } from "../memory_use.ts";
+import { clientOf } from "../../broker/mod.ts";
 import { problem } from "../problem.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
 

@@ -18,7 +18,7 @@ import {
 } from "../../io/mod.ts";
 import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
 import { apiKeyAt, FrameReader, type FrameSink } from "./frame_reader.ts";
-import { ANONYMOUS, type ConnectionInfo } from "../call.ts";
+import { ANONYMOUS, clientOf, type ConnectionInfo } from "../call.ts";
 import { ConnectionLogin, type EarlyMemory } from "../security/login/connection_login.ts";
 import type { PeerEvent } from "./client_log.ts";
 import { Throttle } from "../security/quotas/throttle.ts";
@@ -223,6 +223,10 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
 
   get loadRank(): number {
     return this.#load.rank + (this.#isStranger ? STRANGER_RANK : 0);
+  }
+
+  get client(): string | null {
+    return this.#isStranger || this.isNewcomer ? null : clientOf(this.info);
   }
 
   get isStalled(): boolean {

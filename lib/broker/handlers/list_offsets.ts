@@ -18,6 +18,7 @@ import {
   type ListOffsetsResponse,
 } from "../../protocol/mod.ts";
 import { mapBounded } from "../bounded.ts";
+import { clientOf } from "../call.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
@@ -88,7 +89,7 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
 
 /** Queues the searches of all clients. Each decodes a whole batch, so many in one turn of the event loop would delay Raft's heartbeats. */
 function inTurn<T>(search: () => Promise<T>, { services: { io, memory }, connection, deadline }: RequestContext): Promise<T> {
-  const client = `${connection.principal} ${connection.remote.host}`;
+  const client = clientOf(connection);
   return memory.timestampSearches.run(client, timestampSearchBytes(memory.limitBytes), deadline, () => nextTurn(io).then(search));
 }
 

@@ -1,6 +1,5 @@
 /** Counts the batches that a search, a tail or a page of records reads and decompresses in the node's memory budget. */
-import type { Call, Services } from "../../../broker/mod.ts";
-import { clientOf } from "../../memory_use.ts";
+import { type Call, clientOf, type Services } from "../../../broker/mod.ts";
 
 const MIB = 1024 * 1024;
 /** Maximum size of a decompressed batch, because a small batch can decompress to a very large one (HAZARDS N5). */

@@ -1,8 +1,7 @@
 /** Builds a page of a search from one step on each leader. */
-import type { Call } from "../../../broker/mod.ts";
+import { type Call, clientOf } from "../../../broker/mod.ts";
 import type { MemoryBudget } from "../../../io/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
-import { clientOf } from "../../memory_use.ts";
 import { Refused } from "../status.ts";
 import { decodeCursor, encodeCursor, initialRanges, type Range } from "./cursor.ts";
 import { rankOf } from "./partition_scan.ts";

@@ -1,8 +1,8 @@
 /** The HTTP server on simulated sockets: everything that a caller without a login can make it do. */
 import { expect, test } from "bun:test";
 import type { HttpHandler, HttpLimits } from "../../lib/io/io.ts";
-import { HttpServer, REQUESTS_PER_TURN } from "../../lib/io/real/http.ts";
-import { IDLE_MS } from "../../lib/io/real/http_connection.ts";
+import { HttpServer, REQUESTS_PER_TURN } from "../../lib/io/real/http/server.ts";
+import { IDLE_MS } from "../../lib/io/real/http/connection.ts";
 import { FakeSocket } from "../broker/fake_socket.ts";
 import { ManualTime } from "./manual_time.ts";
 

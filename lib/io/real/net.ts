@@ -11,7 +11,7 @@ import { realClock, realTimers } from "./clock.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import { defaultGateways } from "./gateways.ts";
 import { HostNames } from "./host_names.ts";
-import { HttpServer } from "./http.ts";
+import { HttpServer } from "./http/server.ts";
 import { SocketLimits } from "./libc.ts";
 import { openFilesLimit } from "./proc.ts";
 import { isBun } from "./runtime.ts";

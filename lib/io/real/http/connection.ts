@@ -2,7 +2,7 @@
  * One connection of the HTTP server. It handles one request at a time, and starts the next one only when the socket has accepted the
  * whole response. It reads a body only when the handler asks for it.
  */
-import type { Clock, HttpHandler, Socket, SocketHandler, Timer, Timers } from "../io.ts";
+import type { Clock, HttpHandler, Socket, SocketHandler, Timer, Timers } from "../../io.ts";
 import {
   BadRequest,
   BODY_BYTES_MAX,
@@ -13,7 +13,7 @@ import {
   refuseEndless,
   type RequestHead,
   responseHead,
-} from "./http_messages.ts";
+} from "./messages.ts";
 
 /** Time for the whole head of the next request, and time for which a client may read nothing of a response. */
 export const IDLE_MS = 60_000;

@@ -2,11 +2,11 @@
  * The HTTP/1.1 server of the admin API and the schema registry. It runs on the same sockets as the Kafka listeners, so no runtime parses,
  * answers or buffers anything on its own. Source: docs/decisions/76_http_server.md.
  */
-import { IoFailed } from "../errors.ts";
-import type { Clock, HttpHandler, HttpLimits, Socket, SocketHandler, Timer, Timers } from "../io.ts";
-import type { TlsServer } from "../tls/types.ts";
-import { type ConnectionOwner, HttpConnection } from "./http_connection.ts";
-import { HEAD_BYTES_MAX } from "./http_messages.ts";
+import { IoFailed } from "../../errors.ts";
+import type { Clock, HttpHandler, HttpLimits, Socket, SocketHandler, Timer, Timers } from "../../io.ts";
+import type { TlsServer } from "../../tls/types.ts";
+import { type ConnectionOwner, HttpConnection } from "./connection.ts";
+import { HEAD_BYTES_MAX } from "./messages.ts";
 
 /** Without a limit, a burst of requests would delay heartbeats until the node is fenced. */
 export const REQUESTS_PER_TURN = 8;

@@ -113,7 +113,7 @@ export class Router {
     const { replies, latestApiKey } = origin;
     if (this.faults?.isHeld(origin) || this.mustWaitForDisk(apiKey, origin)) return false;
     if (this.#isLarge(apiKey, frameBytes) && this.#largeRequests.mustWait(origin)) return false;
-    return replies.unanswered === 0 || (apiKey === latestApiKey && this.#routes[apiKey]?.handler.isPipelined === true);
+    return replies.unanswered === 0 || (apiKey === latestApiKey && this.isPipelined(apiKey));
   }
 
   /**
@@ -122,6 +122,10 @@ export class Router {
    */
   mustWaitForDisk(apiKey: number, producer: WaitingProducer): boolean {
     return this.appendsRecords(apiKey) && this.waitingProducers.mustWait(producer);
+  }
+
+  isPipelined(apiKey: number): boolean {
+    return this.#routes[apiKey]?.handler.isPipelined === true;
   }
 
   appendsRecords(apiKey: number): boolean {
@@ -154,7 +158,7 @@ export class Router {
 
   /** A pipelined API does its work before its first `await`, and a login has limits of its own. */
   #isLarge(apiKey: number, frameBytes: number): boolean {
-    return frameBytes > LARGE_FRAME_BYTES && apiKey !== SaslAuthenticate.key && this.#routes[apiKey]?.handler.isPipelined !== true;
+    return frameBytes > LARGE_FRAME_BYTES && apiKey !== SaslAuthenticate.key && !this.isPipelined(apiKey);
   }
 
   /** Decodes a request. Returns null if the API or its version is not supported. @throws {DecodeError} */

@@ -94,6 +94,9 @@ export class FramedSocket implements SocketHandler {
   get isWritable(): boolean {
     return !this.#isClosed && this.#queue.isEmpty;
   }
+  get unsentBytes(): number {
+    return this.#queue.unsentBytes;
+  }
   get received(): number {
     return this.#received;
   }

@@ -40,6 +40,8 @@ export interface PurposeHandler {
    * @throws {DecodeError} if the request is malformed. The connection is then closed.
    */
   onRequest(connection: IncomingConnection, request: RequestPrefix, body: Reader, bufferRef: BufferRef): void;
+  /** Called when all responses have been sent, after some had to wait. */
+  onWritable?(connection: IncomingConnection): void;
   /** @param byPeer true if the operating system of the other node closed the connection, probably because the process has ended. */
   onClose(connection: IncomingConnection, byPeer: boolean): void;
 }
@@ -115,6 +117,9 @@ export class IncomingConnection implements FrameHandler {
   }
   get handler(): PurposeHandler {
     return this.#state.handler;
+  }
+  get unsentBytes(): number {
+    return this.socket.unsentBytes;
   }
   get nodeId(): NodeId {
     return nodeId(this.peer.nodeId);
@@ -220,7 +225,9 @@ export class IncomingConnection implements FrameHandler {
     if (proof === null) this.#owner.refused(WRONG_SECRET);
   }
 
-  onWritable(): void {}
+  onWritable(): void {
+    this.#opened?.handler.onWritable?.(this);
+  }
 
   onClose(why: string, byPeer: boolean): void {
     this.#owner.closed(why, byPeer);

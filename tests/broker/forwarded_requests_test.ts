@@ -2,15 +2,25 @@
 import { expect, test } from "bun:test";
 import { IncomingRequests } from "../../lib/broker/mod.ts";
 import { Forward, Proceed, Release } from "../../lib/broker/forwarding/messages.ts";
+import type { RequestContext } from "../../lib/broker/handler.ts";
 import type { IncomingConnection, PeerNetwork } from "../../lib/peers/mod.ts";
 import { type Draft, encode, type Message, nodeId, PEER_VERSIONS, Reader, Writer } from "../../lib/protocol/mod.ts";
-import { EchoDesk, echoReplies, echoRequest } from "./echo.ts";
+import { type EchoCall, EchoDesk, echoReplies, echoRequest } from "./echo.ts";
 import { fakePort } from "./fake_socket.ts";
 import { join } from "./harness.ts";
 
-function setUp() {
+/** @param workMs time that each request takes. That of an API without pipelining follows after an `await`. */
+function setUp(workMs = 0) {
   const desk = new EchoDesk();
-  const port = fakePort([desk.handler, desk.solo]);
+  const work = async (request: EchoCall, context: RequestContext) => {
+    await null;
+    port.time.advance(workMs);
+    return desk.solo.handle(request, context);
+  };
+  const slow: typeof desk.handler.handle = (request, context) => (port.time.advance(workMs), desk.handler.handle(request, context));
+  const port = workMs === 0
+    ? fakePort([desk.handler, desk.solo])
+    : fakePort([{ ...desk.handler, handle: slow }, { ...desk.solo, handle: work }], { turnMsMax: 50 });
   const incoming = new IncomingRequests({ handle() {}, context: { settings: { messageBytesMax: 1 << 20 } } } as unknown as PeerNetwork);
   incoming.serve(port.server);
   const answers: string[] = [];
@@ -38,6 +48,10 @@ function setUp() {
     },
     proceed: (id: number) => receive(Proceed, id, { id }),
     release: (id: number) => receive(Release, id, { id }),
+    setUnsentBytes(unsentBytes: number): void {
+      Object.assign(connection, { unsentBytes });
+      if (unsentBytes === 0) incoming.onWritable(connection);
+    },
     close: () => incoming.onClose(connection),
   };
 }
@@ -47,7 +61,7 @@ test("requests that append records wait for a slow disk in order, and others do 
   backpressure.set(true);
   forward(1, echoRequest(0, "now"));
   forward(2, echoRequest(0, "silent"));
-  forward(3, echoRequest(0, "now", { isSolo: true }));
+  forward(3, echoRequest(0, "now", { isSolo: true }), 2);
   expect(answers).toEqual(["3 now counted"]);
   backpressure.set(false);
   expect([desk.started, answers]).toEqual([["now", "now", "silent"], ["3 now counted", "1 now counted", "2"]]);
@@ -125,4 +139,33 @@ test("a response that is too large for the connection between nodes disconnects 
   expect(answers).toEqual([expect.stringContaining("1 counted the response has"), "2 now counted"]);
   release(1);
   expect(desk.buffersHeld).toBe(1);
+});
+
+test.each([false, true])("expensive requests that arrive together leave time for other work (after an await: %p)", async (isSolo) => {
+  const { desk, time, forward } = setUp(20);
+  for (let id = 1; id <= 20; id++) forward(id, echoRequest(0, "now", { isSolo }), id);
+  let startedInTurn = 0;
+  time.timers.soon(() => startedInTurn = desk.started.length);
+  await time.settle();
+  expect([startedInTurn <= 4, desk.started.length]).toEqual([true, 20]);
+});
+
+test("a light client goes ahead of a heavy one on the same connection, whose requests keep their order", async () => {
+  const { time, forward, answers } = setUp(20);
+  const heavy = [1, 2, 3, 4, 5];
+  for (const id of heavy) forward(id, echoRequest(0, "now", { paddingBytes: 100_000 }));
+  forward(9, echoRequest(0, "now"), 2);
+  await time.settle();
+  expect(answers.map((answer) => parseInt(answer))).toEqual([1, 9, 2, 3, 4, 5]);
+});
+
+test("no request starts while the other node has many responses to read", async () => {
+  const { desk, time, forward, setUnsentBytes } = setUp();
+  setUnsentBytes(20 << 20);
+  forward(1, echoRequest(0, "now"));
+  await time.settle();
+  expect(desk.started).toEqual([]);
+  setUnsentBytes(0);
+  await time.settle();
+  expect(desk.started).toEqual(["now"]);
 });

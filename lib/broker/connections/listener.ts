@@ -133,6 +133,14 @@ export class KafkaServer {
     return listener.address;
   }
 
+  get limits(): BrokerLimits {
+    return this.#limits;
+  }
+
+  get turnLimit(): TurnLimit {
+    return this.#shared.turnLimit;
+  }
+
   get router(): Router {
     return this.#shared.router;
   }

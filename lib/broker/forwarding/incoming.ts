@@ -4,16 +4,28 @@
  */
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
 import { type BufferRef, type Piece, unpooled } from "../../io/mod.ts";
-import { decode, DecodeError, FRAME_PREFIX_BYTES, type Infer, Reader, readRequestPrefix, type RequestPrefix } from "../../protocol/mod.ts";
+import { decode, DecodeError, FRAME_PREFIX_BYTES, type Infer, type Reader, type RequestPrefix } from "../../protocol/mod.ts";
 import { type ConnectionInfo, NO_ADDRESS } from "../call.ts";
 import type { KafkaServer } from "../connections/listener.ts";
 import type { PeerEvent } from "../connections/client_log.ts";
 import type { ReplySlot } from "../connections/reply_writer.ts";
 import type { Origin } from "../router.ts";
 import { UnansweredAppends } from "../produce/unanswered_appends.ts";
-import type { WaitingProducer } from "../connections/waiting_producers.ts";
+import { type DeferredConnection, RecentLoad, takeLightestFirst } from "../connections/recent_load.ts";
+import { ClientQueue, type SharedLink } from "./client_queue.ts";
 import { EarlyRequests } from "./early_requests.ts";
 import { Forward, OWN_CONNECTION_ID, Proceed, PURPOSE, Release, sizeProblem } from "./messages.ts";
+
+/** No further request of another node starts while it has more unsent responses than this. A small request can have a large response. */
+const UNSENT_BYTES_MAX = 16 * 1024 * 1024;
+/** Maximum number of clients of another node whose load is remembered. The oldest one is forgotten first. */
+const LOADS_MAX = 4_096;
+
+interface Client {
+  readonly info: ConnectionInfo;
+  requests: number;
+  queue?: ClientQueue;
+}
 
 type ForwardRequest = Infer<typeof Forward.request>;
 
@@ -54,17 +66,19 @@ export class IncomingRequests implements PurposeHandler {
     }
   }
 
+  onWritable(connection: IncomingConnection): void {
+    this.#senders.get(connection)?.onWritable();
+  }
+
   onClose(connection: IncomingConnection): void {
-    this.#senders.get(connection)?.close(this.#server);
+    this.#senders.get(connection)?.close();
     this.#senders.delete(connection);
   }
 }
 
 /** A connection from another node, with the requests that have arrived on it. */
-class Sender implements WaitingProducer {
-  readonly isLight = false;
-  /** Resumes before the clients of this node, because it carries the requests of many clients. */
-  readonly loadRank = 0;
+class Sender implements SharedLink {
+  hasUnseenWork = false;
   readonly connection: IncomingConnection;
   readonly messageBytesMax: number;
   /** Forwarded requests by id. A request stays here until it has been answered and the memory of its response has been released. */
@@ -73,9 +87,11 @@ class Sender implements WaitingProducer {
    * Clients with requests in progress, by connection id. All requests of a client must share one `info` object, because fetch memory is
    * tracked per `info` object.
    */
-  readonly clients = new Map<number, { readonly info: ConnectionInfo; requests: number }>();
-  /** Produce requests delayed by disk backpressure. Each entry is a function that tries to start a request and returns true on success. */
-  readonly #delayed: (() => boolean)[] = [];
+  readonly clients = new Map<number, Client>();
+  /** The load of the latest clients, by connection id. It must outlast their requests. */
+  readonly #loads = new Map<number, RecentLoad>();
+  /** Clients that wait until the responses are sent. */
+  readonly #blocked = new Set<DeferredConnection>();
   readonly #early = new EarlyRequests();
 
   constructor(connection: IncomingConnection, messageBytesMax: number) {
@@ -90,34 +106,37 @@ class Sender implements WaitingProducer {
     }
     const frame: Piece = { ...unpooled, bytes: request.request.subarray(FRAME_PREFIX_BYTES), whenFreed() {} };
     const forwarded = new ForwardedRequest(this, request, correlationId);
-    const { router, refusal } = server;
-    if (refusal !== null) forwarded.refuseClient(refusal);
+    if (server.refusal !== null) forwarded.refuseClient(server.refusal);
     if (forwarded.isClosed) return;
-    this.#early.add(request.metadataIndex, router.services, () => {
-      const { apiKey } = readRequestPrefix(new Reader(frame.bytes));
-      const start = (): boolean => {
-        if (forwarded.isClosed) return true;
-        if (router.mustWaitForDisk(apiKey, this)) return false;
-        router.route(frame, forwarded);
-        return true;
-      };
-      if (!start()) this.#delayed.push(start);
-    });
+    const queue = forwarded.client.queue ??= new ClientQueue(server, this, this.#loadOf(request.connection));
+    this.#early.add(request.metadataIndex, server.router.services, () => queue.add(frame, forwarded));
   }
 
-  onDiskReady(): void {
-    while (this.#delayed[0]?.() === true) this.#delayed.shift();
+  #loadOf(connection: number): RecentLoad {
+    const load = this.#loads.get(connection) ?? new RecentLoad();
+    if (connection !== OWN_CONNECTION_ID) this.#loads.set(connection, load);
+    if (this.#loads.size > LOADS_MAX) this.#loads.delete(this.#loads.keys().next().value!);
+    return load;
   }
 
-  close(server: KafkaServer | null): void {
-    this.#delayed.length = 0;
+  mustWait(client: DeferredConnection): boolean {
+    const isFull = this.#blocked.size > 0 || this.connection.unsentBytes > UNSENT_BYTES_MAX;
+    if (isFull) this.#blocked.add(client);
+    return isFull;
+  }
+
+  onWritable(): void {
+    for (const client of takeLightestFirst(this.#blocked)) client.onNextTurn();
+  }
+
+  close(): void {
     this.#early.close();
-    server?.router.waitingProducers.forget(this);
     for (const request of [...this.requests.values()]) request.lost();
   }
 }
 
 class ForwardedRequest implements Origin {
+  readonly client: Client;
   readonly info: ConnectionInfo;
   readonly replies = { unanswered: 0, open: (): ReplySlot => this.#open() };
   readonly unansweredAppends = new UnansweredAppends(() => this.#open());
@@ -163,6 +182,7 @@ class ForwardedRequest implements Origin {
       sender.clients.set(this.#clientKey, client = { info, requests: 0 });
     }
     client.requests++;
+    this.client = client;
     this.info = client.info;
     sender.requests.set(id, this);
   }
@@ -208,8 +228,9 @@ class ForwardedRequest implements Origin {
     for (const bufferRef of this.#bufferRefs) bufferRef.release();
     this.#bufferRefs = [];
     if (!this.#sender.requests.delete(this.#id)) return;
-    const client = this.#sender.clients.get(this.#clientKey)!;
-    if (--client.requests === 0) this.#sender.clients.delete(this.#clientKey);
+    if (--this.client.requests > 0) return;
+    this.#sender.clients.delete(this.#clientKey);
+    this.client.queue?.close();
   }
 
   /**

@@ -11,6 +11,9 @@ const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000;
 /** Bytes per read when loading `__consumer_offsets`. Smaller than Kafka's 5 MiB, so that each read blocks the event loop only briefly. */
 const LOAD_BUFFER_BYTES = 1024 * 1024;
 
+/** The largest group, as a fraction of the node's memory. */
+const GROUP_SHARE = 1 / 16;
+
 /** Maximum size of a batch in `__consumer_offsets`. The record of a group with 10,000 members has several MB. */
 const MESSAGE_BYTES_MAX = 8 * 1024 * 1024;
 
@@ -29,10 +32,12 @@ export const offsetsTopic = (settings: CoordinatorSettings): InternalTopicSettin
 /**
  * Returns a live view of the node's settings for the group coordinator, so that changes apply at once.
  * @param overridesOf returns the configs that were set for one group.
+ * @param memoryBytes the memory of the node.
  */
 export function coordinatorSettings(
   settings: BrokerSettings,
   overridesOf: (groupId: string) => ReadonlyMap<string, string> = () => new Map(),
+  memoryBytes = Infinity,
 ): CoordinatorSettings {
   const consumerGroups = consumerGroupSettings(settings);
   return {
@@ -52,6 +57,7 @@ export function coordinatorSettings(
     get maxSize() {
       return settings.groupMaxSize;
     },
+    groupBytesMax: memoryBytes * GROUP_SHARE,
     newMemberJoinTimeoutMs: NEW_MEMBER_JOIN_TIMEOUT_MS,
     get offsetMetadataMaxSize() {
       return settings.offsetMetadataMaxBytes;

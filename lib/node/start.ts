@@ -465,11 +465,11 @@ async function startReplicas(
   return replicas;
 }
 
-function startCoordinators({ io, nodeId, settings, attempt }: StartContext, { links, controller, replicas }: Core): Coordinators {
+function startCoordinators({ io, nodeId, settings, attempt, memory }: StartContext, { links, controller, replicas }: Core): Coordinators {
   const shared = { io, nodeId, controller, partitions: replicas, log: logOf("coordinator") };
   const groups = new Groups({
     ...shared,
-    settings: coordinatorSettings(settings, (groupId) => controller.image.configs("group", groupId)),
+    settings: coordinatorSettings(settings, (groupId) => controller.image.configs("group", groupId), memory.limitBytes),
   });
   attempt.onFailure(() => groups.close());
   const markers = new MarkerWriter({ io, controller, partitions: replicas, groups });

@@ -3,6 +3,7 @@ import { broken, invariant } from "../../invariant.ts";
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Changes } from "./consumer/changes.ts";
 import { type Expiry, expiry } from "./expiry_queue.ts";
+import { classicMemberBytes } from "./member_bytes.ts";
 import { subscribedTopics } from "./subscription.ts";
 import type { GroupStateName, MemberProtocol, RequestId, StoredGroup } from "./types.ts";
 
@@ -99,6 +100,7 @@ export class ClassicGroup {
   /** Wall clock ms of the last state change, or -1 if an old record does not contain it. */
   #stateTimestampMs: number;
   #awaitingJoinCount = 0;
+  #bytes = 0;
   /** Topics that the members subscribe to. Null if the metadata of a member has an unknown format. */
   #subscribed: ReadonlySet<string> | null = null;
 
@@ -154,6 +156,11 @@ export class ClassicGroup {
 
   get size(): number {
     return this.#members.size;
+  }
+
+  /** Estimated memory of what the members have sent. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   get members(): Iterable<Member> {
@@ -235,7 +242,7 @@ export class ClassicGroup {
     if (member.instanceId !== null) this.#static.set(member.instanceId, member.memberId);
     this.leader ??= member.memberId;
     this.#members.set(member.memberId, member);
-    this.#countSupport(member.protocols, 1);
+    this.#count(member, 1);
     if (member.awaitingJoin !== null) this.#awaitingJoinCount++;
   }
 
@@ -247,7 +254,7 @@ export class ClassicGroup {
     const member = this.#members.get(memberId);
     if (member === undefined) return;
     this.#members.delete(memberId);
-    this.#countSupport(member.protocols, -1);
+    this.#count(member, -1);
     if (member.awaitingJoin !== null) this.#awaitingJoinCount--;
     if (member.instanceId !== null) this.#static.delete(member.instanceId);
     this.pendingSync.delete(memberId);
@@ -279,9 +286,9 @@ export class ClassicGroup {
     joined: { readonly protocols: readonly MemberProtocol[]; readonly rebalanceTimeoutMs: number; readonly sessionTimeoutMs: number },
     requestId: RequestId | null,
   ): void {
-    this.#countSupport(member.protocols, -1);
+    this.#count(member, -1);
     member.protocols = joined.protocols;
-    this.#countSupport(member.protocols, 1);
+    this.#count(member, 1);
     member.rebalanceTimeoutMs = joined.rebalanceTimeoutMs;
     member.sessionTimeoutMs = joined.sessionTimeoutMs;
     this.awaitJoin(member, requestId);
@@ -370,9 +377,10 @@ export class ClassicGroup {
     return (this.#support.get(protocol) ?? 0) === this.#members.size;
   }
 
-  #countSupport(protocols: readonly MemberProtocol[], by: 1 | -1): void {
+  #count(member: Member, by: 1 | -1): void {
+    this.#bytes += by * classicMemberBytes(member);
     // Count each name once per member. Otherwise a protocol that one member lists twice could look like a protocol of two members.
-    for (const name of new Set(protocols.map((protocol) => protocol.name))) {
+    for (const name of new Set(member.protocols.map((protocol) => protocol.name))) {
       const count = (this.#support.get(name) ?? 0) + by;
       if (count === 0) this.#support.delete(name);
       else this.#support.set(name, count);

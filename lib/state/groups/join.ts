@@ -5,6 +5,7 @@
 import { replaceConsumer } from "./consumer/migration.ts";
 import { expiry } from "./expiry_queue.ts";
 import { ClassicGroup, type ClassicTimerTarget, EMPTY_BYTES, type Member, sameProtocols } from "./group.ts";
+import { classicMemberBytes, hasRoom, protocolBytes } from "./member_bytes.ts";
 import { completeIfAllJoined, currentGeneration, emptyGroup, rebalanceOrComplete, removeMember, removePendingMember } from "./rebalance.ts";
 import { appendGroup, storeRemoval, trackFormerId } from "./save.ts";
 import { joinRefused, type StepContext, syncRefused } from "./state.ts";
@@ -31,6 +32,7 @@ export function join(context: StepContext, command: JoinCommand): void {
     refuse("GROUP_MAX_SIZE_REACHED", "");
     return completeIfAllJoined(context, group);
   }
+  if (!hasRoom(group.bytes, addedBytes(group, command), settings.groupBytesMax)) return refuse("GROUP_MAX_SIZE_REACHED");
   if (!group.supports(command.protocolType, command.protocols)) return refuse("INCONSISTENT_GROUP_PROTOCOL");
 
   if (known === undefined) {
@@ -54,6 +56,12 @@ function canAccept(group: ClassicGroup, command: JoinCommand, maxSize: number): 
   if (group.state === "Empty") return group.pendingJoin.has(command.memberId) || group.pendingJoin.size < maxSize;
   if (group.state === "PreparingRebalance") return (member !== null && member.awaitingJoin !== null) || group.awaitingJoinCount < maxSize;
   return member !== null || group.size < maxSize;
+}
+
+function addedBytes(group: ClassicGroup, command: JoinCommand): number {
+  const member = group.member(command.instanceId === null ? command.memberId : group.staticMemberId(command.instanceId) ?? "");
+  // A known member keeps its client id.
+  return member === null ? classicMemberBytes(command) : protocolBytes(command.protocols) - protocolBytes(member.protocols);
 }
 
 function joinNew(context: StepContext, group: ClassicGroup, command: JoinCommand): void {

@@ -5,13 +5,20 @@
 
 const utf8 = new TextDecoder();
 
-/** Returns the names of the subscribed topics, or null if the metadata has another format. */
-export function subscribedTopics(metadata: Uint8Array): readonly string[] | null {
+/** Returns the number of subscribed topics that the metadata announces, or null if it has another format. */
+export function topicCountOf(metadata: Uint8Array): number | null {
   const view = new DataView(metadata.buffer, metadata.byteOffset, metadata.byteLength);
   if (metadata.byteLength < 6 || view.getInt16(0) < 0) return null;
   const count = view.getInt32(2);
   // Each topic name needs at least two bytes. A count that does not fit into the metadata is invalid.
-  if (count < 0 || count > (metadata.byteLength - 6) / 2) return null;
+  return count < 0 || count > (metadata.byteLength - 6) / 2 ? null : count;
+}
+
+/** Returns the names of the subscribed topics, or null if the metadata has another format. */
+export function subscribedTopics(metadata: Uint8Array): readonly string[] | null {
+  const count = topicCountOf(metadata);
+  if (count === null) return null;
+  const view = new DataView(metadata.buffer, metadata.byteOffset, metadata.byteLength);
   const topics: string[] = [];
   let position = 6;
   for (let i = 0; i < count; i++) {

@@ -28,6 +28,8 @@ export interface GroupSettings {
    * Maximum number of members: `group.max.size`. Also limits the number of member ids that are issued but not yet used to join (KIP-394).
    */
   readonly maxSize: number;
+  /** Maximum memory of what the members of one group have sent, with either protocol (`member_bytes.ts`). */
+  readonly groupBytesMax: number;
   /**
    * Time for which a new member may wait for its first JoinGroup reply. Replaces the session timeout, because the member cannot send
    * heartbeats yet.

@@ -19,7 +19,7 @@ test("group.moveTo() throws for a change that breaks a rule", () => {
   expect(() => group.moveTo("Stable", 0)).toThrow("from Empty to Stable");
   group.moveTo("PreparingRebalance", 0);
   expect(() => group.moveTo("CompletingRebalance", 0)).toThrow("the leader of a generation");
-  group.add({ memberId: "a", instanceId: null, protocols: [], awaitingJoin: null } as never, "consumer");
+  group.add({ memberId: "a", clientId: "", instanceId: null, protocols: [], awaitingJoin: null } as never, "consumer");
   expect(() => group.moveTo("Empty", 0)).toThrow("an empty group has no members");
 });
 

@@ -38,6 +38,7 @@ export const SETTINGS: GroupSettings = {
   maxSessionTimeoutMs: 1_800_000,
   initialRebalanceDelayMs: 0,
   maxSize: 10_000,
+  groupBytesMax: 2 << 20,
   newMemberJoinTimeoutMs: 300_000,
   offsetMetadataMaxSize: 16,
   offsetsRetentionMs: 100_000,

@@ -4,6 +4,7 @@
  */
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
 import { join } from "../join.ts";
+import { protocolBytes } from "../member_bytes.ts";
 import { heartbeatReply, joinRefused, type StepContext, syncRefused } from "../state.ts";
 import type { HeartbeatCommand, JoinCommand, JoinReply, LeaveCommand, LeaveReply, MemberFence, SyncCommand, SyncReply } from "../types.ts";
 import { readSubscription, writeAssignment } from "./classic_protocol.ts";
@@ -25,6 +26,9 @@ export function joinWithClassic(context: StepContext, group: ConsumerGroup, comm
     return refuse("INVALID_SESSION_TIMEOUT");
   }
   if (!settings.migration.upgrade && !settings.migration.downgrade) return refuse("INCONSISTENT_GROUP_PROTOCOL");
+  const { groupBytesMax } = context.state.settings;
+  // Checked before the subscription is decoded.
+  if (protocolBytes(protocols) > groupBytesMax) return refuse("GROUP_MAX_SIZE_REACHED");
   const subscription = command.protocolType === "consumer" && protocols.length > 0
     ? readSubscription(protocols[0]!.metadata, clusterTopics)
     : null;
@@ -49,6 +53,7 @@ export function joinWithClassic(context: StepContext, group: ConsumerGroup, comm
     assignor: null,
     classic: { sessionTimeoutMs: command.sessionTimeoutMs, protocols },
   };
+  if (!group.hasRoomFor(known, memberId, details, groupBytesMax)) return refuse("GROUP_MAX_SIZE_REACHED");
   const previous = known?.details.subscription ?? null;
   if (known !== null && known.memberId !== memberId && becomesClassic(context, group, known, details, clusterTopics)) {
     return join(context, command);

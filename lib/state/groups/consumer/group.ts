@@ -8,9 +8,10 @@ import type { GroupRecord } from "../types.ts";
 import { type MemberAssignment, NOT_JOINED } from "./assignment.ts";
 import { type Change, Changes, inLoadOrder } from "./changes.ts";
 import { NO_PARTITIONS, type OwnedPartitions, type Partitions } from "./partitions.ts";
-import { DEFAULT_DETAILS, type MemberDetails, restoredDetails, storedMember } from "./member_details.ts";
-import { type Subscription, Subscriptions } from "./subscription.ts";
+import { DEFAULT_DETAILS, memberBytes, type MemberDetails, restoredDetails, storedMember } from "./member_details.ts";
+import { type Subscription, subscriptionBytes, Subscriptions } from "./subscription.ts";
 import type { ConsumerGroupRecord, ConsumerGroupStateName, StoredRegex } from "./types.ts";
+import { hasRoom } from "../member_bytes.ts";
 import { type Expiry, expiry } from "../expiry_queue.ts";
 
 /** Identifies the member whose session timeout or rebalance timeout expires. */
@@ -60,6 +61,8 @@ export class ConsumerGroup {
   /** Whether the tombstones of the group are being written. */
   isDeleting = false;
   readonly #members = new Map<string, ConsumerMember>();
+  /** Sum of `memberBytes` over all members. */
+  #memberBytes = 0;
   readonly #static = new Map<string, string>();
   readonly #targets = new Map<string, Partitions>();
   readonly #subscriptions = new Subscriptions();
@@ -123,6 +126,17 @@ export class ConsumerGroup {
     return owner !== undefined && owner !== memberId;
   }
 
+  /** Returns whether the group stays within `bytesMax` if a member gets these details. @param known null for a new member. */
+  hasRoomFor(known: ConsumerMember | null, memberId: string, details: MemberDetails, bytesMax: number): boolean {
+    if (known?.details === details && known.memberId === memberId) return true;
+    const bytesOf = (id: string, of: MemberDetails) => memberBytes(id, of) + subscriptionBytes(of.subscription);
+    const addedBytes = bytesOf(memberId, details) - (known === null ? 0 : bytesOf(known.memberId, known.details));
+    // A changed subscription of the same size needs memory too, if other members keep the old one.
+    const isNew = !this.#subscriptions.has(details.subscription);
+    const groupBytes = this.#memberBytes + this.#subscriptions.bytes;
+    return hasRoom(groupBytes, isNew ? Math.max(addedBytes, subscriptionBytes(details.subscription)) : addedBytes, bytesMax);
+  }
+
   add(memberId: string, details: MemberDetails): ConsumerMember {
     invariant(!this.#members.has(memberId), "each member of a group has its own id");
     const member = newMember(this, memberId, details);
@@ -134,7 +148,7 @@ export class ConsumerGroup {
 
   update(member: ConsumerMember, details: MemberDetails): void {
     const { subscription } = member.details;
-    this.#removeInstance(member);
+    this.#uncount(member);
     this.#count(member, details);
     // Remove the old subscription after adding the new one. If both are equal, the members then keep the same shared object.
     this.#subscriptions.remove(subscription);
@@ -143,7 +157,7 @@ export class ConsumerGroup {
 
   remove(member: ConsumerMember): void {
     const { memberId } = member;
-    this.#removeInstance(member);
+    this.#uncount(member);
     this.#subscriptions.remove(member.details.subscription);
     this.#release(member);
     this.#members.delete(memberId);
@@ -258,10 +272,13 @@ export class ConsumerGroup {
   #count(member: ConsumerMember, details: MemberDetails): void {
     const { topics, regex } = details.subscription;
     member.details = { ...details, subscription: this.#subscriptions.add(topics, regex) };
+    this.#memberBytes += memberBytes(member.memberId, details);
     if (details.instanceId !== null) this.#static.set(details.instanceId, member.memberId);
   }
 
-  #removeInstance({ memberId, details: { instanceId } }: ConsumerMember): void {
+  #uncount({ memberId, details }: ConsumerMember): void {
+    const { instanceId } = details;
+    this.#memberBytes -= memberBytes(memberId, details);
     if (instanceId !== null && this.#static.get(instanceId) === memberId) this.#static.delete(instanceId);
   }
 

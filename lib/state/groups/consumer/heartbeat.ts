@@ -95,6 +95,10 @@ function stay(context: StepContext, group: ConsumerGroup, known: ConsumerMember 
   const previous = known?.details.subscription ?? null;
 
   const details = updatedDetails(known?.details ?? DEFAULT_DETAILS, command);
+  if (!group.hasRoomFor(known, memberId, details, context.state.settings.groupBytesMax)) {
+    const message = `The members of group ${group.groupId} need too much memory: use several groups, or raise "memory.limit.bytes"`;
+    return context.reply(command.requestId, heartbeatRefused("GROUP_MAX_SIZE_REACHED", message));
+  }
   const member = known === null
     ? group.add(memberId, details)
     : known.memberId === memberId

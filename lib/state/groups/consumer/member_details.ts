@@ -1,4 +1,5 @@
 /** A member's subscription and client details. Includes the conversion to and from the stored record. */
+import { protocolBytes } from "../member_bytes.ts";
 import type { Subscription } from "./subscription.ts";
 import { type AssignorName, type ClassicMember, type ConsumerHeartbeatCommand, isAssignorName, type StoredMember } from "./types.ts";
 
@@ -63,6 +64,11 @@ function updatedSubscription(known: Subscription, { topicNames, topicRegex }: Co
 function isSameSet(known: readonly string[], names: readonly string[]): boolean {
   const unique = new Set(names);
   return unique.size === known.length && known.every((name) => unique.has(name));
+}
+
+/** Returns the estimated memory of a member without its subscription, which members share. */
+export function memberBytes(memberId: string, { clientId, instanceId, rackId, classic }: MemberDetails): number {
+  return memberId.length + clientId.length + (instanceId?.length ?? 0) + (rackId?.length ?? 0) + protocolBytes(classic?.protocols ?? []);
 }
 
 export function storedMember({ subscription: { topics, regex }, ...details }: MemberDetails): StoredMember {

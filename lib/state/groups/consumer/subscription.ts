@@ -1,4 +1,5 @@
 /** Subscriptions of consumer group members. Members with equal subscriptions share one object, which makes comparisons fast. */
+import { ENTRY_BYTES } from "../member_bytes.ts";
 
 export interface Subscription {
   /** Topic names, sorted and without duplicates. May include topics that do not exist. */
@@ -7,7 +8,13 @@ export interface Subscription {
   readonly regex: string;
 }
 
+/** Returns the estimated memory of a subscription. Its key contains each name again. */
+export const subscriptionBytes = ({ topics, regex }: Subscription): number =>
+  topics.reduce((sum, { length }) => sum + ENTRY_BYTES + 2 * length, 2 * regex.length);
+
 export class Subscriptions {
+  /** Estimated memory of all different subscriptions. */
+  bytes = 0;
   readonly #known = new Map<string, { readonly subscription: Subscription; members: number }>();
 
   /** Returns all different subscriptions of the group. */
@@ -26,13 +33,20 @@ export class Subscriptions {
     }
     const subscription = { topics: sorted, regex };
     this.#known.set(key, { subscription, members: 1 });
+    this.bytes += subscriptionBytes(subscription);
     return subscription;
+  }
+
+  has({ topics, regex }: Subscription): boolean {
+    return this.#known.has(keyOf([...new Set(topics)].sort(), regex));
   }
 
   remove({ topics, regex }: Subscription): void {
     const key = keyOf(topics, regex);
     const known = this.#known.get(key);
-    if (known !== undefined && --known.members === 0) this.#known.delete(key);
+    if (known === undefined || --known.members > 0) return;
+    this.#known.delete(key);
+    this.bytes -= subscriptionBytes(known.subscription);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Members of consumer groups join, exchange partitions, and leave. */
 import { expect, test } from "bun:test";
+import { SETTINGS } from "../scenario.ts";
 import { ConsumerGroups, topicId } from "./consumer_groups.ts";
 
 function groupsWithTopic(partitions = 4): ConsumerGroups {
@@ -220,4 +221,20 @@ test("changes whose append has failed are written with the next heartbeat", () =
   expect(a.beat()).toBe("t0 t1 t2 t3");
   groups.restart();
   expect(a.beat()).toBe("t0 t1 t2 t3");
+});
+
+test("the members of a group cannot exceed its memory, neither by joining nor by growing, and a member that leaves makes room", () => {
+  const groups = groupsWithTopic();
+  const rackId = "r".repeat(SETTINGS.groupBytesMax * 0.6);
+  const [a, b, c] = [groups.member("a", { rackId }), groups.member("b"), groups.member("c", { rackId })];
+  expect([a.beat(), b.beat(), c.beat()]).toEqual(["t0 t1 t2 t3", "", "GROUP_MAX_SIZE_REACHED"]);
+  expect(b.beat({ topicNames: [rackId] })).toBe("GROUP_MAX_SIZE_REACHED");
+  a.leave();
+  expect(c.beat()).not.toBe("GROUP_MAX_SIZE_REACHED");
+});
+
+test("members with the same subscription need its memory only once", () => {
+  const groups = groupsWithTopic();
+  const topicNames = ["t", "x".repeat(SETTINGS.groupBytesMax / 8)];
+  expect([..."abcdefgh"].map((id) => groups.member(id, { topicNames }).beat())).not.toContain("GROUP_MAX_SIZE_REACHED");
 });

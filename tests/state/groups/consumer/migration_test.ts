@@ -348,3 +348,12 @@ test("a consumer group with only classic members assigns new partitions", () => 
   groups.topic("t", 3);
   expect([classic.beat(), classic.join(), classic.sync(), classic.beat()]).toEqual(["REBALANCE_IN_PROGRESS", "NONE", "0 1 2", "NONE"]);
 });
+
+test("a classic member cannot exceed the memory of a consumer group", () => {
+  const groups = new ConsumerGroups();
+  groups.topic("t", 1);
+  groups.member("a", { rackId: "r".repeat(1_200_000) }).beat();
+  const protocols = [{ name: "range", metadata: SUBSCRIPTION }, { name: "other", metadata: new Uint8Array(1_200_000) }];
+  expect(new ClassicTestMember(groups).join({ protocols })).toBe("GROUP_MAX_SIZE_REACHED");
+  expect(new ClassicTestMember(groups).join()).toBe("NONE");
+});

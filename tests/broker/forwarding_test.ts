@@ -1,5 +1,7 @@
 /** Tests how a forwarding listener passes requests on, with another node that the test controls. `tests/node/forwarding_test.ts` uses real nodes. */
 import { expect, test } from "bun:test";
+import { FetchBudget } from "../../lib/broker/fetch/fetch_budget.ts";
+import { WITHOUT_RECORDS } from "../../lib/broker/fetch/fetch_read.ts";
 import { Forwarding } from "../../lib/broker/forwarding/forwarding.ts";
 import type { OutgoingRequests } from "../../lib/broker/forwarding/outgoing.ts";
 import { type AnyHandler, NO_REPLY, type RequestContext } from "../../lib/broker/handler.ts";
@@ -27,6 +29,9 @@ interface Options {
   readonly isStopping?: boolean;
   /** Called when node 1 asks node 2 to respond at once. */
   readonly proceed?: () => void;
+  readonly fetchBudget?: FetchBudget;
+  /** Called with the request that node 2 gets. */
+  readonly onSent?: (request: unknown) => void;
 }
 
 /** Runs a request on node 1. Node 2 answers it with `answer`. Node 3 is fenced. Returns the response and the nodes that got the request. */
@@ -34,8 +39,9 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
   const { isConnected = true, isCutOff = false, isBalanced = false, isStopping = false, proceed = () => {}, closeConnection } = options;
   const own = nodeId(1);
   const sentTo: NodeId[] = [];
-  const send = (node: NodeId) => {
+  const send = (node: NodeId, _api: unknown, part: unknown) => {
     sentTo.push(node);
+    options.onSent?.(part);
     return { response: answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer), proceed };
   };
   const outgoing = {
@@ -62,6 +68,7 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
     partitions: { byName: () => null },
     io: { clock: { wall: () => 0 }, coveragePoint() {} },
     authorizer: NO_ACLS,
+    fetchBudget: options.fetchBudget ?? new FetchBudget(new ManualTime().deadlines),
     fetchSessions: new FetchSessions(new ManualTime(), { float: () => 0, bytes: (length) => new Uint8Array(length) }),
   } as unknown as Services;
   const context = {
@@ -69,6 +76,7 @@ async function forward(handler: AnyHandler, request: unknown, answer: unknown, o
     connection: { listener: "CLIENTS", onlyBroker: isStopping ? null : own, isForwarded: false },
     apiVersion: 4,
     bufferRef: unpooled,
+    holdUntilSent() {},
     services,
     whenInterrupted: () => ({ cancel() {} }),
   };
@@ -167,4 +175,20 @@ test("an unknown topic does not end the wait of a fetch on other nodes, but a pa
     answer.resolve({ errorCode: 0, responses: [] });
     await fetched;
   }
+});
+
+test("records from other nodes count in this node's memory, and none are kept or requested while it is used up", async () => {
+  const fetchBudget = new FetchBudget(new ManualTime().deadlines, 100);
+  const request = { ...fetchOf("orders"), maxWaitMs: 500 };
+  const answerWith = (records: unknown) => ({
+    responses: [{ topic: "orders", topicId: ZERO_UUID, partitions: [{ partitionIndex: 0, errorCode: 0, records }] }],
+  });
+  const records = new Uint8Array(200);
+  const both = await Promise.all([1, 2].map(() => forward(fetch as AnyHandler, request, answerWith(records), { fetchBudget })));
+  expect(both).toMatchObject([{ response: answerWith(records) }, { response: answerWith([]) }]);
+  expect(fetchBudget.usedBytes).toBe(200);
+
+  const sent: unknown[] = [];
+  await forward(fetch as AnyHandler, request, answerWith([]), { fetchBudget, onSent: (part) => sent.push(part) });
+  expect(sent).toMatchObject([{ maxWaitMs: 500, topics: [{ partitions: [{ partitionMaxBytes: WITHOUT_RECORDS }] }] }]);
 });

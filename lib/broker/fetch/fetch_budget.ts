@@ -61,6 +61,10 @@ export class FetchBudget {
   get usedBytes(): number {
     return this.#limit - this.#free;
   }
+  /** Whether the reserve is used up too. */
+  get isExhausted(): boolean {
+    return this.#free <= -this.#limit * RESERVE_SHARE;
+  }
   get waiting(): number {
     return this.#queue.length;
   }
@@ -132,7 +136,7 @@ export class FetchBudget {
   }
 
   #partOfReserve(wanted: number, client: FetchClient): number {
-    if (this.#used.has(client) || this.#free <= -this.#limit * RESERVE_SHARE) return 0;
+    if (this.#used.has(client) || this.isExhausted) return 0;
     return Math.min(wanted, this.#limit * RESERVE_GRANT_SHARE);
   }
 

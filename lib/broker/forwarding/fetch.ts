@@ -5,7 +5,7 @@
  * Records that this node has in its own replicas are read locally, and the leader only confirms them (`local_reads.ts`).
  */
 import { errorCode, errorName, type FetchRequest, type FetchResponse, INT64_MAX, ZERO_UUID } from "../../protocol/mod.ts";
-import { byteLengthOf } from "../fetch/fetch_read.ts";
+import { byteLengthOf, WITHOUT_RECORDS } from "../fetch/fetch_read.ts";
 import type { FetchOutcome, FetchTarget } from "../fetch/fetch_session.ts";
 import { NO_REPLY, type RequestContext } from "../handler.ts";
 import { authorizeTargets, errorTopics, partitionResponse, sessionRequest } from "../handlers/fetch.ts";
@@ -33,19 +33,26 @@ export async function forwardFetch(
   const { permitted, denied } = authorizeTargets(session.targets, context);
   const totalBytesMax = Math.min(request.maxBytes, context.services.settings.fetchMaxBytes);
   const local = await readLocally(request, permitted, totalBytesMax, context);
+  // Without memory for records, the leaders only wait and report their offsets.
+  const hasMemory = !context.services.fetchBudget.isExhausted;
   const whole: FetchRequest = {
     ...request,
     sessionId: 0,
     sessionEpoch: -1,
     forgottenTopicsData: [],
-    topics: topicsOf(permitted.map((target) => local.targetForLeader(target))),
+    topics: topicsOf(
+      permitted.map((target) => ({ ...local.targetForLeader(target), ...(hasMemory ? {} : { maxBytes: WITHOUT_RECORDS }) })),
+    ),
     maxWaitMs: local.byteLength > 0 ? 0 : request.maxWaitMs,
   };
   const parts = runner.partsOf(whole, context);
   if (parts === null) return NO_REPLY;
   const maxBytes = Math.floor(Math.max(0, totalBytesMax - local.byteLength) / Math.max(1, parts.size));
   const limited = new Map(Array.from(parts, ([node, part]) => [node, { ...part, maxBytes }]));
-  const running = runner.start(limited, context, refuse);
+  const nodes = [...limited.keys()];
+  const running = runner.start(limited, context, refuse).map((part, at) =>
+    nodes[at] === runner.leaders.own ? part : { ...part, response: part.response.then((response) => counted(response, context)) }
+  );
   let isUrgent = false;
   const proceed = (): void => {
     if (isUrgent) return;
@@ -68,6 +75,26 @@ export async function forwardFetch(
   const { error, sessionId, rows } = session.complete([...outcomes, ...refusals]);
   return { ...response, errorCode: response.errorCode || (error === null ? 0 : errorCode(error)), sessionId, responses: responsesOf(rows) };
 }
+
+/**
+ * Counts the records of another node in this node's memory until they are sent, or drops them if that is used up. The leaders count them
+ * too, but their limits add up. The request is its own client here, so that its local part does not wait for memory that it holds itself.
+ */
+function counted(part: unknown, context: RequestContext): unknown {
+  if (part === NO_REPLY) return part;
+  const { fetchBudget } = context.services;
+  const response = part as FetchResponse;
+  let bytes = 0;
+  for (const { partitions } of response.responses) for (const { records } of partitions) bytes += byteLengthOf(records);
+  if (bytes === 0) return response;
+  if (fetchBudget.isExhausted) {
+    return { ...response, responses: response.responses.map((topic) => ({ ...topic, partitions: topic.partitions.map(withoutRecords) })) };
+  }
+  context.holdUntilSent(fetchBudget.settle(0, bytes, context));
+  return response;
+}
+
+const withoutRecords = (row: Row): Row => ({ ...row, records: [], abortedTransactions: row.abortedTransactions === null ? null : [] });
 
 const EMPTY: FetchResponse = { errorCode: 0, responses: [] };
 const UNKNOWN_TOPIC: ReadonlySet<number> = new Set([errorCode("UNKNOWN_TOPIC_OR_PARTITION"), errorCode("UNKNOWN_TOPIC_ID")]);
@@ -129,7 +156,7 @@ function limitRecords(outcomes: readonly Outcome[], targets: readonly FetchTarge
   return outcomes.toSorted((a, b) => positions.get(a.target)! - positions.get(b.target)!).map((outcome) => {
     const { row, byteLength } = outcome;
     if (byteLength > 0 && keptBytes > 0 && keptBytes + byteLength > bytesMax) {
-      return { ...outcome, byteLength: 0, row: { ...row, records: [], abortedTransactions: row.abortedTransactions === null ? null : [] } };
+      return { ...outcome, byteLength: 0, row: withoutRecords(row) };
     }
     keptBytes += byteLength;
     return outcome;

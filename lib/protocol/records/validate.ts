@@ -3,7 +3,8 @@
  * (KIP-467).
  *
  * Unlike Kafka, the broker trusts the header of a compressed batch, and decompresses the records only if the topic's settings require it
- * (HAZARDS N5). `tests/protocol/records/produce_checks_test.ts` lists all differences from Kafka 4.3.1.
+ * or their number is implausible (HAZARDS N5).
+ * `tests/protocol/records/produce_checks_test.ts` lists all differences from Kafka 4.3.1.
  */
 import type { KafkaErrorName } from "../errors.ts";
 import { addInt64, type Int64, INT64_MAX, subtractInt64 } from "../int64.ts";
@@ -90,6 +91,11 @@ const DECOMPRESSED_FACTOR = 4;
 const DECODER_COST_BYTES = 4 * 1024;
 /** Cost of listing an invalid record, in bytes of a `ValidationBudget`. */
 const BAD_RECORD_COST_BYTES = 1024;
+/**
+ * The records of a compressed batch are counted if its header claims more than this. A segment holds 2^31 offsets, so a false count could
+ * make each batch of 80 bytes start another segment.
+ */
+const TRUSTED_RECORDS_PER_BYTE = 4;
 const ZSTD_PRODUCE_VERSION_MIN = 7;
 
 const refuse = (error: KafkaErrorName, message: string, recordErrors: readonly BadRecord[] = []): BatchRefusal => ({
@@ -117,7 +123,8 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
   const target = rules.compression === "producer" || control ? codec : rules.compression;
   let records = bytes;
   let { maxTimestamp } = header;
-  if (!control && (codec === "none" || codec !== target || rules.compacted || wantsTimestampsRead(header, rules, context.nowMs))) {
+  const isTrusted = codec !== "none" && codec === target && header.recordCount <= bytes.length * TRUSTED_RECORDS_PER_BYTE;
+  if (!control && (!isTrusted || rules.compacted || wantsTimestampsRead(header, rules, context.nowMs))) {
     const asks = recordRules(rules, context.nowMs);
     const { budget = new ValidationBudget() } = context;
     if (budget.bytesLeft <= 0) return OVER_BUDGET;

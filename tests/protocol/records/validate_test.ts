@@ -45,6 +45,15 @@ describe("validateProduceBatch()", () => {
     expect(bytes).toEqual(before);
   });
 
+  test("counts the records of a compressed batch that claims too many for its size", () => {
+    const bytes = batch({ compression: "gzip" });
+    const view = new DataView(bytes.buffer, bytes.byteOffset);
+    view.setInt32(23, 2 ** 31 - 2);
+    view.setInt32(57, 2 ** 31 - 1);
+    patchCrc(bytes, 0);
+    expect(check(bytes)).toMatchObject({ ok: false, error: "INVALID_RECORD" });
+  });
+
   const refusals: [string, Uint8Array, string][] = [
     ["nothing", new Uint8Array(0), "INVALID_RECORD"],
     ["half a header", batch().subarray(0, 40), "INVALID_RECORD"],

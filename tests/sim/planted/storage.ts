@@ -333,7 +333,11 @@ export const PLANTED: readonly PlantedBug[] = [
     "    await this.#store.sync(this.#state.segments.at(-1)!);\n",
   ),
   bug("overlap: a log rolls during its truncation", "log/partition_log.ts", " || this.#state.phase.isTruncating", "", 2_000),
-  bug("overlap: a read during a truncation reports damage", "log/log_reads.ts", " && segment.truncations === truncations", ""),
+  {
+    ...bug("overlap: a read during a truncation reports damage", "log/log_reads.ts", " && segment.truncations === truncations", ""),
+    // The check for damage also repeats the read, because a truncation replaces the list of holes.
+    also: [{ file: "lib/storage/log/log_damage.ts", line: "segment.holes !== holesBefore", wrong: "holesBefore.length > 0" }],
+  },
   bug(
     "overlap: a new log writes to the removed files of its predecessor",
     "checkpoint/recovery.ts",

@@ -338,13 +338,21 @@ export const PLANTED: readonly PlantedBug[] = [
     // The check for damage also repeats the read, because a truncation replaces the list of holes.
     also: [{ file: "lib/storage/log/log_damage.ts", line: "segment.holes !== holesBefore", wrong: "holesBefore.length > 0" }],
   },
-  bug(
-    "overlap: a new log writes to the removed files of its predecessor",
-    "checkpoint/recovery.ts",
-    "      log.store.forgetFiles(log.segments);\n",
-    "",
-    2_000,
-  ),
+  {
+    ...bug(
+      "overlap: a new log writes to the removed files of its predecessor",
+      "checkpoint/recovery.ts",
+      "      log.store.forgetFiles(log.segments);\n",
+      "",
+      2_000,
+    ),
+    // The first write to a segment also closes an older file of its name.
+    also: [{
+      file: "lib/storage/log/segments/segment_store.ts",
+      line: "if (!segment.made) this.#dependencies.files.forget(",
+      wrong: "if (false) this.#dependencies.files.forget(",
+    }],
+  },
   bug(
     "overlap: a checkpoint has the timestamp of a batch that is not durable",
     "log/log_state.ts",

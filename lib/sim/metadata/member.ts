@@ -138,7 +138,9 @@ class MetadataMember implements Member {
       sessionMs: 1_000,
       preferredLeaderDelayMs: 1_000,
     };
-    const controller = this.#controller = new ObservedController(io, settings, store, peers, null, this, this.#context);
+    // Producer ids also rise with the wall clock, which would hide every mistake in their reservation.
+    const clock = { mono: () => io.clock.mono(), wall: () => 0 };
+    const controller = this.#controller = new ObservedController({ ...io, clock }, settings, store, peers, null, this, this.#context);
     this.#checkRecovered(controller, store);
     controller.onApplied((_, { index }) => {
       if (index % HASHED_EVERY === 0) this.#context.oracles.checkState(this.id, index, controller.stateHash);

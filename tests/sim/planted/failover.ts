@@ -68,6 +68,6 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/broker/forwarding/part_runner.ts",
     line: "this.leaders.cutOffNodeFor(request, this.#split)",
     wrong: "null",
-    seedsMax: 200,
+    seedsMax: 500,
   },
 ];

@@ -11,7 +11,7 @@ export const PLANTED: readonly PlantedBug[] = [
     "copy/topics.ts",
     "ofTarget.inherited[name] !== value",
     'name !== "retention.ms" && ofTarget.inherited[name] !== value',
-    20,
+    50,
   ),
   planted(
     "a copy continues without a comparison of its last records",

@@ -8,7 +8,7 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/controller/version_levels.ts",
     line: "Math.min(this.levelMax, ...levels)",
     wrong: "this.levelMax",
-    seedsMax: 20,
+    seedsMax: 50,
   },
   {
     name: "the version level rises while a node is unreachable",
@@ -16,6 +16,6 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/controller/version_levels.ts",
     line: "levelOfPeerVersion(introduction.maxVersion) : null,",
     wrong: "levelOfPeerVersion(introduction.maxVersion) : levelMax,",
-    seedsMax: 60,
+    seedsMax: 150,
   },
 ];

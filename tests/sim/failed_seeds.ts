@@ -9,7 +9,7 @@ import { httpCluster } from "../../lib/sim/workloads/http_cluster.ts";
 
 export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   raft: [122, 131, 317, 5117, 100894, 1795289553036, 1795313957265, 1798280108045],
-  metadata: [122, 131, 317, 1795289553036],
+  metadata: [122, 131, 317, 1795289553036, 1798576194243],
   peers: [],
   access: [],
   upgrade: [],

@@ -1,8 +1,8 @@
 /** Raft's recovered state after a crash, for example when a snapshot from another node had replaced uncommitted entries. */
 import { expect, test } from "bun:test";
-import { createDeadlines } from "../../lib/io/mod.ts";
+import { createDeadlines, type Deadline } from "../../lib/io/mod.ts";
 import type { Entry, NodeId } from "../../lib/raft/types.ts";
-import { openStorage } from "../../lib/storage/mod.ts";
+import { openStorage, type RaftStore } from "../../lib/storage/mod.ts";
 import { ManualTime } from "../io/manual_time.ts";
 import { faultyDisk } from "./faulty_disk.ts";
 import { deadline, DIRECTORY, memory, SETTINGS, testIo } from "./setup.ts";
@@ -80,4 +80,38 @@ test("raft.persist() reports a timeout as one of the disk", async () => {
   const failure = storage.raft.persist(null, [entry(1, 1)], io.deadlines.in("test", 100)).catch((error: unknown) => error);
   time.advance(1000);
   expect(await failure).toMatchObject({ name: "DeadlineExceeded", isOnDisk: true });
+});
+
+/** Runs `change` between two checkpoints, and crashes in the second one after it has saved Raft's state. Returns the recovered entries. */
+async function afterInterruptedCheckpoint(change: (raft: RaftStore, until: Deadline) => Promise<void>): Promise<string> {
+  const disk = memory();
+  const faulty = faultyDisk(disk);
+  let isCrashing = false;
+  const { promise: hasCrashed, resolve: crash } = Promise.withResolvers<void>();
+  const rename: typeof disk.rename = (from, to, until) =>
+    isCrashing && !to.includes("/raft/") ? new Promise(() => crash()) : faulty.rename(from, to, until);
+  const io = testIo({ ...faulty, rename });
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  await storage.raft.persist({ term: 3, votedFor: null, commit: 1 }, [1, 2, 3].map((index) => entry(index, 1)), deadline(io));
+  await storage.checkpoint();
+  await storage.raft.persist(null, [entry(4, 1), entry(5, 1)], deadline(io));
+  await change(storage.raft, deadline(io));
+  isCrashing = true;
+  void storage.checkpoint();
+  await hasCrashed;
+  await faulty.kill();
+  const nextIo = testIo(disk);
+  const next = await openStorage(nextIo, SETTINGS, DIRECTORY);
+  const { entries } = next.raft.recovered;
+  await next.close(deadline(nextIo));
+  return show(entries);
+}
+
+test("after an interrupted checkpoint, the WAL may begin behind the end of a log that has become shorter", async () => {
+  expect(await afterInterruptedCheckpoint((raft, until) => raft.persist(null, [entry(2, 2)], until))).toBe("1@1 2@2");
+});
+
+test.each([2, 3])("after an interrupted checkpoint, the WAL brings back no entry that snapshot %p has removed", async (index) => {
+  const meta = { index, term: 2, voters: [1 as NodeId] };
+  expect(await afterInterruptedCheckpoint((raft, until) => raft.saveSnapshot(meta, new Uint8Array([9]), until))).toBe("");
 });

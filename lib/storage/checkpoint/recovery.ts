@@ -222,7 +222,6 @@ class Replay {
 
   /**
    * Processes a frame in the first pass of recovery: replays its Raft entries, and adds its `logState` entries to `states`.
-   * @throws {CorruptLog} if a Raft entry is missing.
    */
   raft({ entries, batches, header: { sequence } }: ScannedFrame, states: LogStates): void {
     forEachEntry(entries, batches, {

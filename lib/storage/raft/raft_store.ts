@@ -43,6 +43,8 @@ export class StoredRaft implements RaftStore {
    * snapshot's index. When recovery replays that no-op, it discards the stale entries.
    */
   #mustDiscardStaleEntries = false;
+  /** The first replayed entry that does not follow the log, unless a later one has replaced it. */
+  #gap: EntryGap | null = null;
   #recovered: RaftStore["recovered"] | null = null;
   /** Whether anything has changed since the last `save`. */
   #dirty = false;
@@ -93,7 +95,7 @@ export class StoredRaft implements RaftStore {
     const { snapshotIndex } = this.#given;
     if (meta.index < snapshotIndex) throw new Error(`Snapshot ${meta.index} comes after snapshot ${snapshotIndex}`);
     if (!this.#given.takeSnapshot(meta)) this.#mustDiscardStaleEntries = true;
-    this.#durable.takeSnapshot(meta);
+    if (!this.#durable.takeSnapshot(meta)) this.#durable.matchesSnapshot = false;
     this.#dirty = true;
   }
 
@@ -143,6 +145,7 @@ export class StoredRaft implements RaftStore {
     if (state === "damaged") throw this.#damaged(STATE_FILE);
     if (state !== null && !areValidEntries(state, NO_BATCHES)) throw this.#damaged(STATE_FILE);
     if (state !== null) forEachEntry(state, NO_BATCHES, { raft: (entry) => this.replay(entry) });
+    this.#checkNoGap();
     if (this.#durable.lastIndex < atLeast) throw this.#tooOld(state === null && snapshot === null, atLeast);
     // After a crash, the files may exist only in the page cache. Write the snapshot again, and do not rely on the state file before the
     // next `save`.
@@ -151,16 +154,27 @@ export class StoredRaft implements RaftStore {
     this.#savedIndex = isClean ? this.#durable.committedIndex : atLeast;
   }
 
+  /**
+   * A crash during a checkpoint can leave a state file that is newer than the first entries of the WAL. These may then lie behind the end
+   * of the log, until the entry follows that has replaced them.
+   */
   replay(entry: RaftWalEntry): void {
-    if (entry.kind === "hardState") this.#take(this.#durable, entry.hardState, []);
-    else this.#take(this.#durable, null, [entry.entry]);
+    if (entry.kind === "hardState") return this.#take(this.#durable, entry.hardState, []);
+    try {
+      this.#take(this.#durable, null, [entry.entry]);
+      this.#gap = null;
+    } catch (error) {
+      if (!(error instanceof EntryGap)) throw error;
+      this.#gap ??= error;
+    }
   }
 
   /**
-   * Checks after the WAL replay that the Raft log reaches the stored commit index.
-   * @throws {CorruptRaft} if the log ends earlier, which means that files were lost.
+   * Checks after the WAL replay that the Raft log has no gap, and reaches the stored commit index.
+   * @throws {CorruptRaft} otherwise, which means that files were lost.
    */
   checkCommitted(): void {
+    this.#checkNoGap();
     const { hardState, lastIndex } = this.#durable;
     const commit = hardState?.commit ?? 0;
     if (lastIndex >= commit) return;
@@ -179,7 +193,6 @@ export class StoredRaft implements RaftStore {
     this.#record = record;
     const { hardState, entries, matchesSnapshot } = this.#durable;
     this.#mustDiscardStaleEntries = !matchesSnapshot;
-    this.#durable.matchesSnapshot = true;
     this.#given = this.#durable.copy();
     this.#recovered = { hardState, entries: [...entries], snapshot: this.#snapshot };
     // Release the snapshot's memory. Raft has already received the snapshot through `recovered`.
@@ -201,8 +214,10 @@ export class StoredRaft implements RaftStore {
     if (!this.#dirty) return;
     this.#dirty = false;
     const buffer = new EntryBuffer(0);
-    const { hardState, entries, committedIndex } = this.#durable;
+    const { hardState, entries, committedIndex, matchesSnapshot, snapshotIndex } = this.#durable;
     if (hardState !== null) buffer.hardState(hardState);
+    // No snapshot has term 0, so recovery sees the conflict, and ignores the stale entries that the WAL may still have.
+    if (!matchesSnapshot) buffer.raftEntry({ index: snapshotIndex, term: 0, kind: "noop", data: NO_BATCHES });
     for (const entry of entries) buffer.raftEntry(entry);
     try {
       await this.#makeDirectory(deadline);
@@ -216,15 +231,16 @@ export class StoredRaft implements RaftStore {
 
   #take(image: RaftImage, hardState: HardState | null, entries: readonly Entry[]): void {
     this.#dirty = true;
-    try {
-      image.take(hardState, entries);
-    } catch (error) {
-      if (!(error instanceof EntryGap)) throw error;
-      throw new CorruptRaft(
-        `Cannot recover Raft: entry ${error.index} does not follow entry ${image.lastIndex}: "${this.#directory}" lacks the entries between them. ` +
-          `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,
-      );
-    }
+    image.take(hardState, entries);
+  }
+
+  #checkNoGap(): void {
+    if (this.#gap === null) return;
+    const { lastIndex } = this.#durable;
+    throw new CorruptRaft(
+      `Cannot recover Raft: entry ${this.#gap.index} does not follow entry ${lastIndex}: "${this.#directory}" lacks the entries between them. ` +
+        `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,
+    );
   }
 
   async #writeSnapshot({ meta, data }: Snapshot, deadline: Deadline): Promise<void> {

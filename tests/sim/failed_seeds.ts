@@ -13,7 +13,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   peers: [],
   access: [],
   upgrade: [],
-  elastic: [1798525070508, 1798545916910, 1798525070483, 7000098, 1798519349306],
+  elastic: [1798525070508, 1798545916910, 1798525070483, 7000098, 1798519349306, 1798577194154],
   registry: [],
   transfer: [44, 1798550524078, 1798553810023],
   handover: [1000004],

@@ -24,10 +24,17 @@ export interface CommitSchedulerContext {
   member(): Membership | null;
 }
 
+/**
+ * Every so many automatic commits include the unchanged offsets. A commit that has timed out can still reach the coordinator, and
+ * overwrite a later one.
+ */
+const FULL_COMMIT_EVERY = 12;
+
 export class CommitScheduler {
   readonly #context: CommitSchedulerContext;
   readonly #log = logOf("client");
   #timer: Timer | null = null;
+  #intervals = 0;
   #isCommitting = false;
   #previousCommit: Promise<unknown> = Promise.resolve();
 
@@ -135,7 +142,8 @@ export class CommitScheduler {
     this.#timer = this.#context.io.timers.after(autoCommitIntervalMs, () => {
       this.#timer = null;
       this.start();
-      const rows = this.#processedOffsets(this.#context.assignment().partitions.values(), false);
+      const isFull = ++this.#intervals % FULL_COMMIT_EVERY === 0;
+      const rows = this.#processedOffsets(this.#context.assignment().partitions.values(), isFull);
       if (this.#isCommitting || rows.length === 0) return;
       this.#isCommitting = true;
       void this.#tryCommit(rows, client.requestTimeoutMs).finally(() => this.#isCommitting = false);

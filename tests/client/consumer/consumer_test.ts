@@ -250,6 +250,24 @@ describe("automatic commits", () => {
     }
     expect(committed).toMatchObject([{ offset: 3, leaderEpoch: expect.any(Number) }]);
   });
+
+  test("are repeated after a late commit has overwritten them", async () => {
+    await using broker = await Broker.start({ storage: "memory", topics: ["t"] });
+    await using cluster = clusterOf(broker);
+    await append(cluster, "t", 0, ["a", "b", "c"]);
+    await using reader = consumer(broker, { groupId: "g", autoCommitIntervalMs: 10 });
+    await using late = consumer(broker, { groupId: "g" });
+    reader.assign([T0]);
+    await take(reader, 3);
+    await reader.commit();
+    await late.commit([{ ...T0, offset: 1 }]);
+    let committed = await late.committed([T0]);
+    for (let polls = 0; polls < 300 && committed[0]?.offset !== 3; polls++) {
+      await reader.poll(10);
+      committed = await late.committed([T0]);
+    }
+    expect(committed).toMatchObject([{ offset: 3 }]);
+  }, 30_000);
 });
 
 describe("consumer.close()", () => {

@@ -19,7 +19,10 @@ export class Replicator implements ReplicationListener {
   readonly departure: Departure;
   readonly #network: PeerNetwork;
   readonly #senders: ReadonlyMap<NodeId, FollowerSender>;
-  /** The partitions that this node leads. */
+  /**
+   * The partitions that this node leads. One that has resigned for a later leader epoch stays until the metadata names another leader: this
+   * node may lead in that epoch too, and its followers may still lack acknowledged records.
+   */
   readonly #led = new Set<LocalPartition>();
   /** Treats replicas that are not in the list of nodes as unreachable, so that they leave the in-sync replicas. */
   readonly #unlisted: SlowFollowerCheck;
@@ -98,7 +101,7 @@ export class Replicator implements ReplicationListener {
     }
     const { leader, replicas } = partition.image;
     if (partition.isLeader) this.#led.add(partition);
-    else this.#led.delete(partition);
+    else if (leader !== this.#network.nodeId) this.#led.delete(partition);
     if (partition.isLeader && replicas.some((id) => id !== leader && !this.#senders.has(id))) {
       this.#unlisted.watch(partition, new FollowerProgress(partition.logEndOffset));
     } else this.#unlisted.forget(partition);

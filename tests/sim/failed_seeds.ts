@@ -16,7 +16,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   elastic: [1798525070508, 1798545916910, 1798525070483, 7000098, 1798519349306, 1798577194154],
   registry: [],
   transfer: [44, 1798550524078, 1798553810023],
-  handover: [1000004],
+  handover: [1000004, 1798583083724],
   failover: [1798274987121, 1798318801380, 5271],
   unclean: [53, 82, 1798352134290, 1161, 1857, 2612],
   cluster: [

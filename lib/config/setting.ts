@@ -95,8 +95,11 @@ export function acceptedForm(setting: Setting): string {
 const BARE_CREDENTIALS = /(?<=^|[\s,])(?!User:|RULE:)[^\s,:@]+:(?!\/\/)[^\s,]*@/g;
 
 /** Hides the user, the password, the query and the fragment of each URL in a text. A password may contain any character, so the last `@` ends it. */
-export const withoutUrlSecrets = (text: string): string =>
-  text.replace(/:\/\/.*@/s, "://…@").replace(/(:\/\/[^?#]*[?#]).+/s, "$1…").replace(BARE_CREDENTIALS, "…@");
+export function withoutUrlSecrets(text: string): string {
+  // Clients choose the text. Each pattern starts only at the first "://", because a try at each one would take quadratic time.
+  const hide = (urls: string) => urls.replace(/^:\/\/.*@/s, "://…@").replace(/^([^?#]*[?#]).+/s, "$1…");
+  return text.replace(/:\/\/.*/s, hide).replace(BARE_CREDENTIALS, "…@");
+}
 
 /** Parses a value and checks it against the type, bounds and accepted values of the setting. */
 export function parseValue(setting: Setting, text: string): Parsed<SettingValue> {
@@ -134,7 +137,7 @@ function read(setting: Setting, text: string): SettingValue | null {
       return words.every((word) => word.length > 0 && known(word)) ? words : null;
     }
     case "double": {
-      const value = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i.test(text) ? Number(text) : NaN;
+      const value = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i.test(text) ? Number(text) : NaN;
       return Number.isFinite(value) && within(setting, value) ? value : null;
     }
     default: {

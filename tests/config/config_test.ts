@@ -129,6 +129,9 @@ describe("checkConfig()", () => {
     expect(checkConfig("client-metrics", "match", "client_id=a,x=1")).toContain("Invalid value");
     expect(checkConfig("client-metrics", "match", `${"client_id=a,".repeat(1_000)}x\ny`)).toContain("Invalid value");
   });
+  test.each(["://", "1"])("refuses a long value of %p in linear time", (part) => {
+    expect(checkConfig("topic", "min.cleanable.dirty.ratio", `${part.repeat(500_000)}x`)).toContain("Invalid value");
+  });
   test("suggests the closest name for an unknown setting", () => {
     expect(checkConfig("topic", "retention.mss", "1")).toBe(`Unknown topic setting "retention.mss": did you mean "retention.ms"?`);
     expect(checkConfig("topic", "a.b.c", "1")).toBe(`Unknown topic setting "a.b.c"`);

@@ -150,6 +150,8 @@ test("without an authorizer, a user cannot become a super user by setting its pa
   };
   const refused = ["CLUSTER_AUTHORIZATION_FAILED", "CLUSTER_AUTHORIZATION_FAILED", 403];
   expect([await setPassword("admin"), await setPassword("absent")]).toEqual([refused, refused]);
+  // A login with this name would pass for a caller on a listener without logins.
+  expect(await setPassword("ANONYMOUS")).toEqual(refused);
   expect([await setPassword("bob"), await putPassword("admin", "absent")]).toEqual([["NONE", "NONE", 200], 200]);
 });
 

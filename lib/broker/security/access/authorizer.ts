@@ -95,10 +95,14 @@ export class Authorizer {
   /**
    * Returns why a caller who may alter the cluster must not set a user's password, or null. Otherwise every user of a lenient cluster could
    * make itself an administrator. A listener without logins is exempt, because that is where the first super user gets its password.
+   * A user named ANONYMOUS would get that exemption too, so this name has the same protection.
    */
   refusalOfPassword(caller: Caller, user: string): string | null {
-    const isAllowed = !this.#rules.superUsers.has(`User:${user}`) || caller.principal === ANONYMOUS || this.isAdministrator(caller);
-    return isAllowed ? null : `Cannot set the password of the super user "${user}" as ${caller.principal}: log in as one of "super.users"`;
+    const isSuperUser = this.#rules.superUsers.has(`User:${user}`);
+    if (!isSuperUser && `User:${user}` !== ANONYMOUS) return null;
+    if (caller.principal === ANONYMOUS || this.isAdministrator(caller)) return null;
+    const kind = isSuperUser ? "super user" : "reserved user";
+    return `Cannot set the password of the ${kind} "${user}" as ${caller.principal}: log in as one of "super.users"`;
   }
 
   /** Returns false if the settings and the ACLs allow a principal nothing at all. */

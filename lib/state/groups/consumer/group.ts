@@ -129,12 +129,10 @@ export class ConsumerGroup {
   /** Returns whether the group stays within `bytesMax` if a member gets these details. @param known null for a new member. */
   hasRoomFor(known: ConsumerMember | null, memberId: string, details: MemberDetails, bytesMax: number): boolean {
     if (known?.details === details && known.memberId === memberId) return true;
-    const bytesOf = (id: string, of: MemberDetails) => memberBytes(id, of) + subscriptionBytes(of.subscription);
-    const addedBytes = bytesOf(memberId, details) - (known === null ? 0 : bytesOf(known.memberId, known.details));
-    // A changed subscription of the same size needs memory too, if other members keep the old one.
-    const isNew = !this.#subscriptions.has(details.subscription);
-    const groupBytes = this.#memberBytes + this.#subscriptions.bytes;
-    return hasRoom(groupBytes, isNew ? Math.max(addedBytes, subscriptionBytes(details.subscription)) : addedBytes, bytesMax);
+    const grownBytes = memberBytes(memberId, details) - (known === null ? 0 : memberBytes(known.memberId, known.details));
+    // The old subscription makes no room, because other members may keep it.
+    const newBytes = this.#subscriptions.has(details.subscription) ? 0 : subscriptionBytes(details.subscription);
+    return hasRoom(this.#memberBytes + this.#subscriptions.bytes, grownBytes + newBytes, bytesMax);
   }
 
   add(memberId: string, details: MemberDetails): ConsumerMember {

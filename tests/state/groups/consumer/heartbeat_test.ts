@@ -238,3 +238,12 @@ test("members with the same subscription need its memory only once", () => {
   const topicNames = ["t", "x".repeat(SETTINGS.groupBytesMax / 8)];
   expect([..."abcdefgh"].map((id) => groups.member(id, { topicNames }).beat())).not.toContain("GROUP_MAX_SIZE_REACHED");
 });
+
+test("a member that gives up a shared subscription makes no room", () => {
+  const groups = groupsWithTopic();
+  const topicNames = ["t", "x".repeat(SETTINGS.groupBytesMax * 0.2)];
+  const [a, b, c] = [groups.member("a", { topicNames }), groups.member("b", { topicNames }), groups.member("c", { topicNames })];
+  expect([a.beat(), b.beat(), c.beat(), groups.member("d").beat()]).not.toContain("GROUP_MAX_SIZE_REACHED");
+  const grown = { topicNames: ["t"], rackId: "r".repeat(SETTINGS.groupBytesMax * 0.35) };
+  expect([b.beat(grown), c.beat(grown)]).toEqual(["", "GROUP_MAX_SIZE_REACHED"]);
+});

@@ -28,6 +28,7 @@ import {
   stateChecksum,
   stateHash,
   type TopicImage,
+  topicToDelete,
   VERSION_LEVELS,
   versionLevel,
 } from "../state/mod.ts";
@@ -267,11 +268,16 @@ export class NodeController implements Controller, RaftHost {
     topics: readonly ({ readonly name: string } | { readonly topicId: Uuid })[],
     deadline: Deadline,
   ): Promise<readonly Row<TopicImage>[]> {
-    const known = topics.map((key) => {
-      const topic = "name" in key ? this.#state.topics.get(key.name) : undefined;
-      return topic === undefined ? key : { ...key, knownId: topic.topicId };
+    // A retry takes a missing topic for one that its first attempt has deleted. So the command names only topics that exist now.
+    if (!await this.current(deadline)) await this.catchUp(deadline);
+    const found = topics.map((key) => topicToDelete(this.#state, key));
+    const known = topics.flatMap((key, at) => {
+      const topic = found[at]!;
+      if (!topic.ok) return [];
+      return ["name" in key ? { ...key, knownId: topic.value.topicId } : key];
     });
-    return await this.#commands.run({ kind: "deleteTopics", topics: known }, deadline);
+    const rows = (await this.#commands.run({ kind: "deleteTopics", topics: known }, deadline)).values();
+    return found.map((topic) => topic.ok ? rows.next().value! : topic);
   }
   async createPartitions(
     requests: readonly NewPartitions[],

@@ -11,7 +11,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   raft: [122, 131, 317, 5117, 100894, 1795289553036, 1795313957265, 1798280108045],
   metadata: [122, 131, 317, 1795289553036, 1798576194243],
   peers: [],
-  access: [],
+  access: [1798583473058],
   upgrade: [],
   elastic: [1798525070508, 1798545916910, 1798525070483, 7000098, 1798519349306, 1798577194154],
   registry: [],

@@ -49,13 +49,22 @@ export function createTopics(state: MetadataState, topics: readonly TopicToCreat
   return { records: [...records, ...pinRecords(state, created.filter(({ topicId }) => byHand.has(topicId)))], reply: rows };
 }
 
+/** Returns the topic that a deletion names, or the error for a topic that does not exist. */
+export function topicToDelete(state: MetadataState, key: TopicKey): Row<TopicImage> {
+  const topic = "topicId" in key ? state.topicById(key.topicId) : state.topics.get(key.name) ?? null;
+  if (topic !== null) return done(topic);
+  return "topicId" in key
+    ? refused("UNKNOWN_TOPIC_ID", `Cannot delete the topic with id ${key.topicId}: it does not exist`)
+    : refused("UNKNOWN_TOPIC_OR_PARTITION", `Cannot delete "${key.name}": it does not exist`);
+}
+
 export function deleteTopics(state: MetadataState, topics: readonly TopicKey[], isRetry = false): Rows {
   const deleted = new Set<string>();
   const rows = topics.map((key): Row<TopicImage> => {
     const byId = "topicId" in key;
-    const topic = byId ? state.topicById(key.topicId) : state.topics.get(key.name) ?? null;
-    const isOther = !byId && key.knownId !== undefined && topic?.topicId !== key.knownId;
-    if (isRetry && (topic === null || isOther)) {
+    const found = topicToDelete(state, key);
+    const isGone = !found.ok || !byId && key.knownId !== undefined && found.value.topicId !== key.knownId;
+    if (isRetry && isGone) {
       return done({
         name: byId ? "" : key.name,
         topicId: byId ? key.topicId : key.knownId ?? ZERO_UUID,
@@ -64,11 +73,8 @@ export function deleteTopics(state: MetadataState, topics: readonly TopicKey[], 
         configs: new Map(),
       });
     }
-    if (topic === null) {
-      return byId
-        ? refused("UNKNOWN_TOPIC_ID", `Cannot delete the topic with id ${key.topicId}: it does not exist`)
-        : refused("UNKNOWN_TOPIC_OR_PARTITION", `Cannot delete "${key.name}": it does not exist`);
-    }
+    if (!found.ok) return found;
+    const topic = found.value;
     if (deleted.has(topic.name)) return refused("INVALID_REQUEST", `Cannot delete "${topic.name}": the request names it more than once`);
     const problem = deletionProblem(topic);
     if (problem !== null) return refused("POLICY_VIOLATION", problem);

@@ -71,6 +71,10 @@ export function apiFamilyOf(apiKey: number): ApiFamily {
 export const groupWriteError = (error: KafkaErrorName): KafkaErrorName =>
   error === "REQUEST_TIMED_OUT" ? CODES.unknownOutcome.coordinator : error;
 
+/** Replaces the error of a lost connection to the leader with one that tells the client that records may have been deleted. */
+export const recordDeletionError = (error: KafkaErrorName): KafkaErrorName =>
+  error === CODES.ioFailed.other ? CODES.unknownOutcome.other : error;
+
 /** Replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH for clients that predate KIP-588. Leaves other errors unchanged. */
 export const fencedError = (error: KafkaErrorName, knowsFenced: boolean): KafkaErrorName =>
   error === "PRODUCER_FENCED" && !knowsFenced ? "INVALID_PRODUCER_EPOCH" : error;

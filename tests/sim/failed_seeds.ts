@@ -18,7 +18,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   transfer: [44, 1798550524078, 1798553810023],
   handover: [1000004, 1798583083724],
   failover: [1798274987121, 1798318801380, 5271],
-  unclean: [53, 82, 1798352134290, 1161, 1857, 2612],
+  unclean: [53, 82, 1798352134290, 1161, 1857, 2612, 1798585058850],
   cluster: [
     18,
     45,

@@ -4,7 +4,8 @@
  *   the log start change nothing.
  * - If a partition occurs more than once, only its last entry is executed and answered.
  * - The error is INVALID_TOPIC_EXCEPTION for internal topics, and POLICY_VIOLATION for topics that are only compacted.
- * - Responds when the new log start is durable. After `timeout_ms`, the error is REQUEST_TIMED_OUT, and the outcome is unknown.
+ * - Responds when the new log start is durable. After `timeout_ms`, or if a forwarded request gets no response, the error is
+ *   REQUEST_TIMED_OUT, and the outcome is unknown.
  */
 import {
   DeleteRecords,
@@ -15,6 +16,7 @@ import {
   toNumberOrInfinity,
 } from "../../protocol/mod.ts";
 import { mapBounded } from "../bounded.ts";
+import { recordDeletionError } from "../error_mapping.ts";
 import { deleteRecordsBefore } from "../operations/delete_records.ts";
 import { perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
@@ -47,7 +49,10 @@ export const deleteRecords = handler<DeleteRecordsRequest, DeleteRecordsResponse
 
   refuse: (request, error) => ({
     throttleTimeMs: 0,
-    topics: request.topics.map((topic) => ({ name: topic.name, partitions: topic.partitions.map((at) => errorRow(at, error)) })),
+    topics: request.topics.map((topic) => ({
+      name: topic.name,
+      partitions: topic.partitions.map((at) => errorRow(at, recordDeletionError(error))),
+    })),
   }),
 });
 

@@ -40,6 +40,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     3117,
     2762,
     200988,
+    1798586161995,
   ],
   storage: [
     25,

@@ -1,7 +1,8 @@
 /**
  * DeleteRecords, versions 0-2: deletes all records below an offset.
  * - Offset -1 means the high watermark. For offsets above the high watermark or below -1, the error is OFFSET_OUT_OF_RANGE. Offsets below
- *   the log start change nothing.
+ *   the log start change nothing. A new leader returns LEADER_NOT_AVAILABLE for -1 and for such high offsets, until it knows which records
+ *   are committed.
  * - If a partition occurs more than once, only its last entry is executed and answered.
  * - The error is INVALID_TOPIC_EXCEPTION for internal topics, and POLICY_VIOLATION for topics that are only compacted.
  * - Responds when the new log start is durable. After `timeout_ms`, or if a forwarded request gets no response, the error is

@@ -1,7 +1,10 @@
 /** Deletes the oldest records of a partition, for the Kafka API and the HTTP API. Source: KIP-107. */
+import type { Deadline } from "../../io/mod.ts";
+import type { Partition } from "../../replication/types.ts";
 import { isInternalTopic, recordDeletionProblem, refused, type Row } from "../../state/mod.ts";
 import type { Call } from "../call.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
+import { confirmLeadership, leadershipOf } from "./leadership.ts";
 import { ledPartition } from "./led_partition.ts";
 import type { Services } from "../services.ts";
 
@@ -21,6 +24,11 @@ export async function deleteRecordsBefore(
   if (problem !== null) return refused(isInternalTopic(topic) ? "INVALID_TOPIC_EXCEPTION" : "POLICY_VIOLATION", problem);
   const partition = ledPartition(services, topic, index);
   if (!partition.ok) return partition;
+  const needsEnd = offset === -1 || offset > partition.value.highWatermark;
+  if (needsEnd && !await knowsEnd(services, partition.value, deadline)) {
+    const why = "its leader has changed, and the end of the committed records is not known yet";
+    return refused("LEADER_NOT_AVAILABLE", `Cannot delete the records of "${topic}-${index}": ${why}. Try again`);
+  }
   try {
     return { ok: true, value: await partition.value.deleteRecords(offset, deadline) };
   } catch (error) {
@@ -31,4 +39,11 @@ export async function deleteRecordsBefore(
     }
     return refused(name, error instanceof Error ? error.message : String(error));
   }
+}
+
+/** Returns false if a client may have seen a higher high watermark: this node has just become leader (KIP-207), or may have been replaced. */
+async function knowsEnd(services: Services, partition: Partition, deadline: Deadline): Promise<boolean> {
+  const leadership = leadershipOf(partition);
+  const isStillLed = await confirmLeadership([leadership], { services, deadline });
+  return isStillLed(leadership) && partition.isHighWatermarkCurrent;
 }

@@ -121,6 +121,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     1795338446720,
     1798089646165,
     1798287055485,
+    1798587465024,
   ],
 };
 

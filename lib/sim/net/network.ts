@@ -136,7 +136,8 @@ export class Network implements SimNet {
   }
 
   /**
-   * Sends an HTTP request to a port that a process has opened with `listenHttp`.
+   * Sends an HTTP request to a port that a process has opened with `listenHttp`. If the request is aborted before its connection is open,
+   * it is never sent.
    * @throws {IoFailed} if the connection fails or breaks.
    */
   http(from: { readonly owner: Owner; readonly host: string }, to: Address, request: Request): Promise<Response> {
@@ -156,6 +157,7 @@ export class Network implements SimNet {
           if (this.#httpRequests.delete(exchange)) resolve(response);
         });
       this.#handshake(caller, to, () => !this.#httpRequests.has(exchange), (open, refused = "ECONNREFUSED") => {
+        if (request.signal.aborted) return fail("ECONNABORTED");
         const serve = open?.serve ?? null;
         if (open === null || serve === null) return this.#send(back, caller.owner, () => fail(refused));
         const remote = { host: from.host, port: caller.host.ephemeralPort() };

@@ -70,7 +70,13 @@ export class HttpClient {
     const timeoutMs = knob(context, "requestTimeoutMs");
     const url = `http://${nodeName(node)}:${ADMIN_PORT}${path}${path.includes("?") ? "&" : "?"}timeoutMs=${timeoutMs}`;
     const headers = { "content-type": "application/json", ...(key !== null && { "idempotency-key": key }) };
-    const request = new Request(url, { method, headers, ...(body !== undefined && { body: JSON.stringify(body) }) });
+    const givenUp = new AbortController();
+    const request = new Request(url, {
+      method,
+      headers,
+      signal: givenUp.signal,
+      ...(body !== undefined && { body: JSON.stringify(body) }),
+    });
     try {
       const responding = context.http(machine, request);
       const response = this.#usesAllNodes
@@ -81,8 +87,9 @@ export class HttpClient {
       return { status: response.status, body: content, isReplayed: response.headers.get("idempotency-replayed") === "true" };
     } catch (error) {
       if (error instanceof IoFailed) return error.code === "ECONNREFUSED" ? "refused" : null;
-      if (error instanceof DeadlineExceeded) return null;
-      throw error;
+      if (!(error instanceof DeadlineExceeded)) throw error;
+      givenUp.abort();
+      return null;
     }
   }
 

@@ -107,10 +107,13 @@ export class Roster {
     this.#lookUpLater();
   }
 
-  /** Stores this node's entry. Call this when the metadata is current. @throws {SettingsRefused} if its roles do not fit. */
+  /** Stores this node's entry. Call this when the metadata is usable. @throws {SettingsRefused} if its roles do not fit. */
   async register(deadline: Deadline): Promise<void> {
     this.#phase = "registering";
     this.#timer?.cancel();
+    // A new node may have only a snapshot from before its join so far. Its entry is missing there, as if it had been removed.
+    const controller = this.#controller!;
+    if (controller.image.index < (this.nodes.list?.index ?? 0)) await controller.catchUp(deadline);
     const refusal = await this.#updateEntry(deadline);
     if (refusal !== null) throw new SettingsRefused(refusal);
   }

@@ -2,7 +2,7 @@
  * Installs clients with fixed versions into a cache folder. Each installer throws an error if the client is not available on this machine;
  * the runner then skips the client and prints the reason.
  */
-import { cp, mkdir } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { arch, homedir, platform } from "node:os";
 import { join } from "node:path";
@@ -81,12 +81,16 @@ export const isNodeVersion = (name: string): name is NodeVersion => name in NODE
 
 /** Installs a version of Node.js. Returns the path of the executable. */
 export async function node(name: NodeVersion): Promise<string> {
-  const path = await folder(name);
+  const path = await folder(`node-${NODE_VERSIONS[name]}`);
   const system = `node-${platform()}-${arch()}`;
-  const executable = join(path, "node_modules", system, "bin/node");
+  const executable = join(path, "node");
   if (!existsSync(executable)) {
-    const install = ["npm", "install", "--prefix", path, "--no-audit", "--no-fund", "--silent", `${system}@${NODE_VERSIONS[name]}`];
+    // Two processes may install at once. With a rename, neither starts a file that the other is still writing.
+    const own = await mkdtemp(join(path, "install-"));
+    const install = ["npm", "install", "--prefix", own, "--no-audit", "--no-fund", "--silent", `${system}@${NODE_VERSIONS[name]}`];
     await mustRun(install, { timeoutMs: 180_000 });
+    await rename(join(own, "node_modules", system, "bin/node"), executable);
+    await rm(own, { recursive: true });
   }
   return executable;
 }

@@ -122,6 +122,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     1798089646165,
     1798287055485,
     1798587465024,
+    1798591831563,
   ],
 };
 

@@ -10,6 +10,7 @@ import { type BufferRef, Closed, type Deadline, invariant, unpooled } from "../.
 import type { Uuid } from "../../protocol/ids.ts";
 import type { Int64 } from "../../protocol/int64.ts";
 import {
+  baseOffsetOf,
   batchSize,
   lastOffsetOf,
   patchBaseOffset,
@@ -487,6 +488,9 @@ export class StoredLog implements PartitionLog, Participant {
     }
     if (start === bytes.length) return;
     const rest = start === 0 ? bytes : bytes.subarray(start);
+    // Only an empty log can take a batch that begins below its end. Otherwise the entry belongs to a log that was removed later.
+    const isEmptyAtFirst = this.#state.start === first && this.#state.end === first;
+    if (!isEmptyAtFirst) first = Math.min(first, baseOffsetOf(rest));
     if (!this.#state.continueAt(first, baseOffset)) return;
     const buffered = staysValid ? { bytes: rest, bufferRef: unpooled, isInNetworkBuffer: false } : this.#buffer(rest, null);
     this.#state.appendCopy(buffered, this.#dependencies.io.clock.wall());

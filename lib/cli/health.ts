@@ -50,17 +50,20 @@ async function byHttp(context: Context, url: string, timeoutMs: number): Promise
 }
 
 /**
- * Tries HTTPS too if a node on this machine closes the connection, so that the health check of a container needs no client properties.
- * That request carries no secret, and does not verify the certificate.
+ * Asks a node on this machine with HTTPS first, so that the health check of a container needs no client properties. In the other order, a
+ * node with TLS would log a warning for each check. The request carries no secret, and does not verify the certificate.
  */
 async function getReadiness(context: Context, url: string, timeoutMs: number) {
+  if (!/^http:\/\/(?:127\.0\.0\.1|localhost|\[::1\]):/.test(url)) return await sendToUrl(context, url, timeoutMs);
+  const unverified = { ...context, clientOptions: { ssl: { verify: "none" } } } as const;
+  const { clock } = context.io;
+  const endMs = clock.mono() + timeoutMs;
   try {
-    return await sendToUrl(context, url, timeoutMs);
+    return await sendToUrl(unverified, url.replace("http:", "https:"), timeoutMs);
   } catch (error) {
-    const isClosed = ["ECONNRESET", "UND_ERR_SOCKET"].includes(causeOf(error));
-    if (!isClosed || !/^http:\/\/(?:127\.0\.0\.1|localhost|\[::1\]):/.test(url)) throw error;
-    const unverified = { ...context, clientOptions: { ssl: { verify: "none" } } } as const;
-    return await sendToUrl(unverified, url.replace("http:", "https:"), timeoutMs).catch(() => Promise.reject(error));
+    const remainingMs = Math.floor(endMs - clock.mono());
+    if (remainingMs <= 0) throw error;
+    return await sendToUrl(context, url, remainingMs);
   }
 }
 

@@ -75,7 +75,7 @@ const VARIABLES: readonly (readonly [RegExp, { readonly group: string; readonly 
   // Version and directory of an installed Kafka.
   [/^KAFKA_(?:VERSION|HOME)$/, null],
   // Only the other `barnabas` commands use these variables, not `serve`.
-  [/^BARNABAS_(?:BOOTSTRAP|ADMIN_URL|SCHEMA_REGISTRY_URL|COMMAND_CONFIG|PROFILE|CONFIG_DIR|PASSWORD)$/, null],
+  [/^BARNABAS_(?:BOOTSTRAP|ADMIN_URL|SCHEMA_REGISTRY_URL|COMMAND_CONFIG|DEFAULT_LOGIN|PROFILE|CONFIG_DIR|PASSWORD)$/, null],
   // Kubernetes sets these variables for services with the name "kafka" or "barnabas".
   [/^(?:KAFKA|BARNABAS)(?:_\w+)?_(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT(?:_\d+_(?:TCP|UDP)(?:_(?:PROTO|PORT|ADDR))?)?)$/, null],
 ];

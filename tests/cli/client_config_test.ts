@@ -126,3 +126,12 @@ test("a login that needs TLS is not sent to another machine over HTTP", async ()
   const ended = await runWith({ files, http }, "health", "--command-config", "f", "--url", "http://kafka.example");
   expect(ended).toMatchObject({ code: 1, error: expect.stringContaining("must start with https://") });
 });
+
+test("BARNABAS_DEFAULT_LOGIN gives the login but no address, if its file exists and no other is chosen", async () => {
+  const env = { BARNABAS_DEFAULT_LOGIN: "default" };
+  const files = { default: "bootstrap.servers=outside:1\nsecurity.protocol=SSL\n", other: "" };
+  const plain = await settingsOf({});
+  expect(await settingsOf({ env, files })).toEqual({ ...plain, ssl: expect.anything() });
+  expect(await settingsOf({ env, files }, "--command-config", "other")).toEqual(plain);
+  expect(await settingsOf({ env })).toEqual(plain);
+});

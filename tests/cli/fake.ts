@@ -88,7 +88,7 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
     readFile: (path) => bytes(world.files?.[path]),
     fileBytes: async (path) => {
       if (world.directories?.includes(path)) return null;
-      if (world.files?.[path] === undefined) throw new Error("ENOENT: no such file");
+      if (world.files?.[path] === undefined) throw Object.assign(new Error("ENOENT: no such file"), { code: "ENOENT" });
       return world.files[path].length;
     },
     writeNewFile: async (path, written) => {

@@ -10,6 +10,7 @@ test.each([
 ])("health --url %s queries %s", async (address, expected) => {
   const urls: string[] = [];
   const http = async (url: string) => {
+    if (url === expected.replace("http:", "https:") && url !== expected) throw new Error("this port does not use TLS");
     urls.push(url);
     return { status: 200, text: "{}" };
   };
@@ -36,4 +37,11 @@ test("health suggests --bootstrap if the admin API is turned off", async () => {
     error: expect.stringContaining("--bootstrap"),
     code: 78,
   });
+});
+
+test("health sends nothing without TLS to a node on this machine that has TLS", async () => {
+  const urls: string[] = [];
+  const http = async (url: string) => (urls.push(url), { status: 200, text: "{}" });
+  expect(await runWith({ http }, "health", "--local")).toMatchObject({ code: 0 });
+  expect(urls).toEqual(["https://127.0.0.1:9644/readyz"]);
 });

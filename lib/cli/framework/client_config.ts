@@ -25,9 +25,11 @@ export async function loadClientConfig(host: HostProcess, flags: ConfigFlags): P
     pathOf(env, env["BARNABAS_COMMAND_CONFIG"], env["BARNABAS_PROFILE"], "BARNABAS_COMMAND_CONFIG and BARNABAS_PROFILE");
   const file = path === null ? new Map<string, string>() : await readProperties(host, path);
   const given = new Map((flags["command-property"] ?? []).map(parseProperty));
-  const properties = new Map([...file, ...given]);
+  const stored = path === null ? await defaultProperties(host) : file;
+  const properties = new Map([...stored, ...given]);
   // The password in the file belongs to the user in the file.
-  if (file.has("sasl.username") && file.get("sasl.username") !== properties.get("sasl.username")) properties.delete("sasl.password");
+  const isOtherUser = stored.has("sasl.username") && stored.get("sasl.username") !== properties.get("sasl.username");
+  if (isOtherUser) properties.delete("sasl.password");
   const password = async (user: string) =>
     env["BARNABAS_PASSWORD"] || (host.isInTerminal && host.isTerminal ? await host.ask(`Password of ${user}: `, true) : null);
   const options = await clientOptionsOf(properties, given.keys(), { password, readText: host.readText });
@@ -42,6 +44,16 @@ function pathOf(env: Environment, file: string | null | undefined, profile: stri
   if (!/^\w[\w.-]*$/.test(profile)) throw new UsageError(`Invalid profile "${profile}": write a name. For a file, use --command-config`);
   const base = env["XDG_CONFIG_HOME"] || `${env["HOME"] ?? env["USERPROFILE"] ?? ""}/.config`;
   return `${env["BARNABAS_CONFIG_DIR"] || `${base}/barnabas`}/profiles/${profile}.properties`;
+}
+
+/**
+ * Returns the properties of the file in BARNABAS_DEFAULT_LOGIN, if it exists. The image names the file that --secure writes. Its addresses
+ * are for clients outside the container, so they do not choose the cluster.
+ */
+async function defaultProperties(host: HostProcess): Promise<ReadonlyMap<string, string>> {
+  const path = host.env["BARNABAS_DEFAULT_LOGIN"];
+  const isMissing = !path || await host.fileBytes(path).then(() => false, ({ code }: { readonly code?: string }) => code === "ENOENT");
+  return isMissing ? new Map() : await readProperties(host, path);
 }
 
 async function readProperties(host: HostProcess, path: string): Promise<ReadonlyMap<string, string>> {

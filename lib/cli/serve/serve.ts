@@ -295,6 +295,7 @@ function announce(
     lines.push(
       `[BrokerServer id=${nodeId}] Transitioning from RECOVERY to RUNNING`,
       `[KafkaRaftServer nodeId=${nodeId}] Kafka Server started`,
+      `[KafkaServer id=${nodeId}] started`,
     );
   }
   host.writeOut(`${[...lines, "Barnabas is ready"].join("\n")}\n`);

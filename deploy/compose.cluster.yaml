@@ -2,8 +2,7 @@
 #   docker build -t barnabas .
 #   docker compose -f deploy/compose.cluster.yaml up --wait
 # Containers of this project connect to kafka-1:19092,kafka-2:19092,kafka-3:19092, programs on the host to localhost:9092,localhost:9093,localhost:9094.
-# All listeners require TLS and logins. This copies the settings with which the first user logs in:
-#   docker compose -f deploy/compose.cluster.yaml cp kafka-1:/etc/barnabas/secrets/client.properties .
+# All listeners require TLS and logins. docs/deploy.md shows how to log in as the first user.
 x-environment: &environment
   # The same list on all brokers. Port 9192 is only for the other brokers.
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka-1:9192,2@kafka-2:9192,3@kafka-3:9192
@@ -25,8 +24,6 @@ x-broker: &broker
   cap_drop: [ALL]
   security_opt:
     - no-new-privileges:true
-  ulimits:
-    nofile: 65536
   mem_limit: 512m
 services:
   # Creates the certificate authority, the cluster secret and the first password once, and ends.

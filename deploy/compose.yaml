@@ -26,8 +26,6 @@ services:
     cap_drop: [ALL]
     security_opt:
       - no-new-privileges:true
-    ulimits:
-      nofile: 65536
     mem_limit: 512m
 volumes:
   data: {}

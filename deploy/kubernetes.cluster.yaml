@@ -28,6 +28,22 @@ spec:
   selector:
     matchLabels: { app.kubernetes.io/name: barnabas }
 ---
+# Only the brokers reach the port between nodes. To limit the clients too, add "from" to the second rule.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: barnabas
+  labels: { app.kubernetes.io/name: barnabas }
+spec:
+  podSelector:
+    matchLabels: { app.kubernetes.io/name: barnabas }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: { app.kubernetes.io/name: barnabas }
+    - ports: [{ port: 9092 }, { port: 9644 }, { port: 8081 }]
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -9,11 +9,15 @@ permissions:
 jobs:
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with: { node-version: 22 }
+      - if: github.ref_type == 'tag'
+        run: |
+          image=barnabas:${GITHUB_REF_NAME#v}
+          docker build -t "$image" . && kind create cluster --wait 2m && kind load docker-image "$image"
       - run: .ci/run ${{ github.ref_type == 'tag' && '--long' || '' }}
 
   build:

@@ -7,7 +7,19 @@ import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { testsCluster } from "./support/broker.ts";
-import { franzGoProgram, franzGoTests, goProgram, javaAvro, javaTools, kcat, node, nodePackage, python } from "./support/install.ts";
+import {
+  franzGoProgram,
+  franzGoTests,
+  goModules,
+  goProgram,
+  javaAvro,
+  javaTools,
+  kcat,
+  mavenDependencies,
+  node,
+  nodePackage,
+  python,
+} from "./support/install.ts";
 import { run } from "./support/process.ts";
 import { keepSeen } from "./support/seen.ts";
 
@@ -27,6 +39,10 @@ const clients: Readonly<Record<string, () => Promise<unknown>>> = {
   pages: javaTools,
   avro: javaAvro,
   registry: () => Promise.all([python("registry"), nodePackage("registry"), goProgram("registry"), node("node22")]),
+  async testcontainers() {
+    await Promise.all([nodePackage("testcontainers"), node("node22"), python("testcontainers"), goModules("testcontainers")]);
+    await mavenDependencies(join(import.meta.dir, "testcontainers"));
+  },
   async logins() {
     for (const client of ["java", "kcat", "kafkajs", "librdkafka", "kafka_python"]) await clients[client]!();
     await node("node22");
@@ -82,11 +98,12 @@ async function runTests(client: string): Promise<void> {
     env: records ? { COMPAT_SEEN: seen } : {},
   });
   // These suites do not test the Kafka protocol.
-  if (records && !["avro", "registry"].includes(client)) await keepSeen(client, seen);
+  if (records && !["avro", "registry", "testcontainers"].includes(client)) await keepSeen(client, seen);
   const output = result.stdout + result.stderr;
   console.log(`── ${client}\n${output}`);
   const count = (word: string) => Number(new RegExp(`^\\s*(\\d+) ${word}$`, "m").exec(output)?.[1] ?? 0);
   passed += count("pass");
+  skipped += count("skip");
   // A process that exits with an error counts as failed, even if it names no failed test.
   failed += Math.max(count("fail"), result.exitCode === 0 ? 0 : 1);
 }

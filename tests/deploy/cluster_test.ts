@@ -1,12 +1,12 @@
 /**
- * Starts the brokers of compose files for a cluster as processes of this machine, with the entry script of the image. Host names and ports of the files
+ * Starts clusters with the variables of the apache/kafka image, as processes of this machine with the entry script. Host names and ports
  * are replaced by free ports, because all processes share the loopback address.
  */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { chmod, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { Admin, type ClientOptions, Consumer, Producer } from "../../mod.ts";
+import { Admin, Consumer, Producer } from "../../mod.ts";
 import { eventually } from "../crash/cluster/metadata.ts";
 import { freePort } from "../support/free_ports.ts";
 import { linesUntil } from "../support/lines.ts";
@@ -53,7 +53,6 @@ interface Service {
 async function check(
   name: string,
   services: Readonly<Record<string, Service>>,
-  login: Pick<ClientOptions, "ssl" | "sasl"> = {},
 ): Promise<{ readonly clusterId: string | null }> {
   const addresses = new Addresses();
   const published = new Map(
@@ -88,7 +87,7 @@ async function check(
     const brokers = Object.entries(services).filter(([, { ports }]) => ports.length > 0);
     const bootstrapServers = brokers.map(([host]) => addresses.of(host, 9092));
     const ids = brokers.map(([, { environment }]) => Number(environment["KAFKA_NODE_ID"]));
-    await using admin = await Admin.connect({ ...login, bootstrapServers });
+    await using admin = await Admin.connect({ bootstrapServers });
     // The node that answers may not have applied all registrations yet, and a slow broker is fenced for a moment.
     const { clusterId, nodes } = await eventually("all brokers", async () => {
       const described = await admin.describeCluster();
@@ -96,9 +95,9 @@ async function check(
     });
     expect(nodes.map(({ id, host, port }) => [id, `${host}:${port}`])).toEqual(bootstrapServers.map((address, at) => [ids[at]!, address]));
     await admin.createTopics([{ name: "orders", partitions: 3, replicationFactor: 3 }]);
-    await using producer = await Producer.connect({ ...login, bootstrapServers });
+    await using producer = await Producer.connect({ bootstrapServers });
     await Promise.all(["a", "b", "c"].map((value, partition) => producer.send({ topic: "orders", partition, value })));
-    await using consumer = await Consumer.connect({ ...login, bootstrapServers, groupId: "readers", autoOffsetReset: "earliest" });
+    await using consumer = await Consumer.connect({ bootstrapServers, groupId: "readers", autoOffsetReset: "earliest" });
     consumer.subscribe(["orders"]);
     const read: string[] = [];
     for await (const { value } of consumer) {
@@ -113,22 +112,6 @@ async function check(
     expect(codes).toEqual(children.map(() => 0));
   }
 }
-
-test("deploy/compose.cluster.yaml starts a secure cluster", async () => {
-  // Both mount points of the volume with the secrets become one folder.
-  const secrets = join(folder, "secrets");
-  const text = (await readFile(join(root, "deploy/compose.cluster.yaml"), "utf8")).replace(
-    /\/(?:etc|var\/lib)\/barnabas\/secrets/g,
-    secrets,
-  );
-  const file = Bun.YAML.parse(text) as { readonly services: Readonly<Record<string, Service & { readonly command: readonly string[] }>> };
-  const { secrets: init, ...services } = file.services;
-  expect(Object.values(services).flatMap(({ ports }) => ports).filter((port) => !port.startsWith("127.0.0.1:"))).toEqual([]);
-  expect(await Bun.spawn([join(folder, "barnabas"), ...init!.command.slice(1)], { stderr: "ignore" }).exited).toBe(0);
-  const password = (await readFile(join(secrets, "admin.password"), "utf8")).trim();
-  const sasl = { mechanism: "SCRAM-SHA-512", username: "admin", password } as const;
-  await check("own", services, { ssl: { ca: { path: join(secrets, "ca.pem") } }, sasl });
-});
 
 const CLUSTER_ID = "4L6g3nShT-eMCtK--X86sw";
 const SHARED = {

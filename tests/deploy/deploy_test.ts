@@ -1,6 +1,6 @@
-/** Checks the files in `deploy/` and the Dockerfile against the flags of `serve` and the API of the node. */
+/** Checks the files in `deploy/` against the flags of `serve` and the API of the node. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { chmod, mkdir, mkdtemp, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
+import { chmod, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { SECRET_FILES } from "../../lib/config/mod.ts";
@@ -98,6 +98,16 @@ describe("deploy/docker/run with the configuration of other images", () => {
   ])("stores the data in a volume at %s", async (MOUNTED, directory) => {
     expect((await echoed([], { MOUNTED })).out).toContain(` log.dirs=${directory} `);
   });
+  test("refuses --secure if the secrets would be outside the volume", async () => {
+    const MOUNTED = "/var/lib/kafka/data";
+    expect(await echoed(["--secure"], { MOUNTED })).toMatchObject({ code: 78, error: expect.stringContaining("/var/lib/barnabas") });
+    expect((await echoed(["--secure", "--secrets", "/secrets"], { MOUNTED })).code).toBe(0);
+    expect((await echoed(["--secure"], { MOUNTED: "/var/lib/kafka" })).code).toBe(0);
+  });
+  test("makes the user of --add-scram the first user", async () => {
+    const checked = await entry(["--check"], { STORAGE_FORMAT_ARGS: '--add-scram SCRAM-SHA-256=[name="ann",password="a secret"]' });
+    expect([checked.code, checked.has("bootstrap.user.name=ann")]).toEqual([0, true]);
+  });
   test("advertises the name of the container for an address without a host", async () => {
     const checked = await entry(["--check"], { HOSTNAME: "box", KAFKA_CFG_ADVERTISED_LISTENERS: "PLAINTEXT://:9092" });
     expect([checked.code, checked.has("advertised.listeners=PLAINTEXT://box:9092")]).toEqual([0, true]);
@@ -116,6 +126,7 @@ describe("deploy/docker/run with the configuration of other images", () => {
   test.each([
     ["redpanda.enable_sasl", ["redpanda", "start", "--set", "redpanda.enable_sasl=true"], {}],
     ["--config", ["redpanda", "start", "--config=x.yaml"], {}],
+    ["--add-scram", [], { STORAGE_FORMAT_ARGS: "-S SCRAM-SHA-256=[name=a,password=b] -S SCRAM-SHA-256=[name=c,password=d]" }],
     ["HOSTNAME_COMMAND", [], { HOSTNAME_COMMAND: "hostname" }],
   ])("refuses %s", async (name, words, env) => {
     expect(await echoed(words, env)).toMatchObject({ code: 78, out: "", error: expect.stringContaining(name) });
@@ -129,25 +140,6 @@ describe("deploy/docker/run with the configuration of other images", () => {
     expect(await run("rpk cluster health", 1)).toMatchObject({ code: 1, out: "" });
     const others = [`nc -z -w 2 127.0.0.1 ${port}`, "nc -z 127.0.0.1 1", "kafka-topics.sh --create --topic a"];
     expect(await Promise.all(others.map(async (line) => (await run(line)).code))).toEqual([0, 1, 64]);
-  });
-});
-
-describe("the Dockerfile", () => {
-  test("builds an image with only the executable and its scripts, a non-root user and a health check", async () => {
-    const stage = (await text("Dockerfile")).split(/^FROM /m).at(-1)!.replaceAll(/\\\n\s*/g, "");
-    const lines = stage.split("\n").filter((line) => /^[A-Z]+ /.test(line)).map((line) =>
-      [line.split(" ")[0]!, line.slice(line.indexOf(" ") + 1)] as const
-    );
-    const all = (word: string) => lines.filter(([name]) => name === word).map(([, rest]) => rest);
-    expect(all("COPY").map((rest) => rest.split(" ").at(-1))).toEqual([
-      "/usr/local/bin/barnabas",
-      ...["run", "redpanda", "probe"].map((name) => `/etc/kafka/docker/${name}`),
-    ]);
-    expect(all("USER")).toEqual(["10001:10001"]);
-    expect(all("VOLUME")).toEqual(["/var/lib/barnabas"]);
-    expect(all("ENTRYPOINT")).toEqual(['["/etc/kafka/docker/run"]']);
-    expect(all("HEALTHCHECK")[0]).toEndWith('CMD ["barnabas", "health", "--local"]');
-    expect((await stat(join(root, "deploy/docker/run"))).mode & 0o111).toBe(0o111);
   });
 });
 

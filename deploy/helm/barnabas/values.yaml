@@ -19,6 +19,12 @@ security:
 schemaRegistry:
   enabled: false
 
+networkPolicy:
+  # Lets only the pods of this release reach the port between nodes. Needs a network plugin that enforces policies.
+  enabled: true
+  # Who may reach the other ports, in the format of "from" in a NetworkPolicy. Default: everyone.
+  clients: []
+
 # The volume of each node. Cannot change after the installation.
 storage:
   size: 10Gi

@@ -3,9 +3,9 @@
  * the runner then skips the client and prints the reason.
  */
 import { cp, mkdir, mkdtemp, rename, rm } from "node:fs/promises";
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { arch, homedir, platform } from "node:os";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { mustRun, run } from "./process.ts";
 
 const cache = process.env["BARNABAS_COMPAT_CACHE"] ?? join(homedir(), ".cache", "barnabas-compat");
@@ -64,8 +64,20 @@ export async function helm(): Promise<string> {
   return program;
 }
 
+/** Installs PostgreSQL, unless the machine has it. Returns the folder of its programs. */
+export async function postgresql(): Promise<string> {
+  const find = (): string | null => {
+    // Debian does not put the server on the PATH.
+    const root = "/usr/lib/postgresql";
+    const folders = existsSync(root) ? readdirSync(root).map((version) => join(root, version, "bin")) : [];
+    return Bun.which("initdb", { PATH: [process.env["PATH"], ...folders].join(":") });
+  };
+  if (find() === null) await debian("initdb", "postgresql");
+  return dirname(realpathSync(find()!));
+}
+
 /** Installs the npm packages of a scenario from its lock file. Returns the folder with `node_modules`. */
-export async function nodePackage(client: "kafkajs" | "openapi_client" | "platformatic" | "registry"): Promise<string> {
+export async function nodePackage(client: "kafkajs" | "openapi_client" | "platformatic" | "registry" | "testcontainers"): Promise<string> {
   const path = await folder(client);
   await unlessInstalled(join(here, client, "package-lock.json"), join(path, "node_modules"), async () => {
     for (const file of ["package.json", "package-lock.json"]) await cp(join(here, client, file), join(path, file));
@@ -96,7 +108,7 @@ export async function node(name: NodeVersion): Promise<string> {
 }
 
 /** Installs the client's requirements.txt in a virtual environment. Returns the path of its python. */
-export async function python(client: "librdkafka" | "kafka_python" | "registry" | "helm"): Promise<string> {
+export async function python(client: "librdkafka" | "kafka_python" | "registry" | "helm" | "testcontainers"): Promise<string> {
   const path = await folder(client);
   const interpreter = join(path, "venv", "bin", "python");
   if (!existsSync(interpreter)) {
@@ -120,6 +132,21 @@ export async function javaTools(): Promise<string> {
     await mustRun(["mvn", "-q", "-B", "dependency:copy-dependencies", `-DoutputDirectory=${lib}.part`], { cwd: path, timeoutMs: 600_000 });
     await mustRun(["mv", `${lib}.part`, lib]);
   }
+  return `${lib}/*`;
+}
+
+/** Downloads the dependencies of the `pom.xml` in a folder, and installs a Java compiler. Returns the class path. */
+export async function mavenDependencies(project: string): Promise<string> {
+  await debian("javac", "openjdk-17-jdk-headless");
+  const pom = join(project, "pom.xml");
+  const path = await folder(`maven-${basename(project)}`);
+  const lib = join(path, "lib");
+  await unlessInstalled(pom, lib, async () => {
+    await debian("mvn", "maven");
+    await rm(lib, { recursive: true, force: true });
+    await cp(pom, join(path, "pom.xml"));
+    await mustRun(["mvn", "-q", "-B", "dependency:copy-dependencies", `-DoutputDirectory=${lib}`], { cwd: path, timeoutMs: 600_000 });
+  });
   return `${lib}/*`;
 }
 
@@ -174,6 +201,13 @@ export async function goProgram(name: string): Promise<string> {
   const { flags, env } = GO_BUILD;
   await mustRun(["go", "build", "-buildvcs=false", ...flags, "-o", program], { cwd: join(here, name), env, timeoutMs: 600_000 });
   return program;
+}
+
+/** Downloads the modules that the `go.mod` of a folder in tests/compat names. Returns that folder. */
+export async function goModules(name: string): Promise<string> {
+  if (!(await have("go"))) throw new Error("go is not installed");
+  await mustRun(["go", "mod", "download"], { cwd: join(here, name), timeoutMs: 300_000 });
+  return join(here, name);
 }
 
 /** Copies franz-go out of the read-only module cache and returns its folder. */

@@ -12,9 +12,10 @@ setDefaultTimeout(120_000);
 const [helm, python] = await Promise.all([orSkip(install.helm()), orSkip(install.python("helm"))]);
 const VARIANTS = [
   "",
-  "replicas=1,security.enabled=false",
+  "replicas=1,security.enabled=false,networkPolicy.enabled=false",
   "replicas=5,schemaRegistry.enabled=true,security.existingSecret=own,security.hostNames={a.example},storage.className=fast," +
-  "settings.num\\.partitions=3,extraEnv[0].name=TZ,extraEnv[0].value=UTC,imagePullSecrets[0].name=pull,tolerations[0].operator=Exists",
+  "settings.num\\.partitions=3,extraEnv[0].name=TZ,extraEnv[0].value=UTC,imagePullSecrets[0].name=pull,tolerations[0].operator=Exists," +
+  "networkPolicy.clients[0].podSelector.matchLabels.app=shop",
 ];
 
 describe.skipIf(helm === null)("the Helm chart", () => {
@@ -49,6 +50,14 @@ describe.skipIf(helm === null)("the Helm chart", () => {
     expect(containerOf(after, "StatefulSet").image).toStartWith("barnabas:");
   });
 
+  test("opens the port between nodes only to the release, and the others to the chosen clients", async () => {
+    const client = { ipBlock: { cidr: "10.0.0.0/8" } };
+    const objects = await render(helm!, `networkPolicy.clients[0].ipBlock.cidr=${client.ipBlock.cidr}`);
+    const release = { from: [{ podSelector: { matchLabels: { "app.kubernetes.io/instance": "barnabas" } } }] };
+    const clients = { ports: [{ port: 9092 }, { port: 9644 }], from: [client] };
+    expect(find(objects, "NetworkPolicy")).toMatchObject({ spec: { ingress: [release, clients] } });
+  });
+
   test.each([
     ["replicas=0", /replicas.*(minimum|greater)/],
     ["replica=5", /replica.* not allowed/],
@@ -57,6 +66,7 @@ describe.skipIf(helm === null)("the Helm chart", () => {
     ["extraEnv[0].name=KAFKA_NODE_ID", 'Cannot set "KAFKA_NODE_ID"'],
     ["security.enabled=false", 'Cannot change security.enabled from "true" to "false"'],
     ["security.existingSecret=own", "Cannot change security.existingSecret"],
+    ["networkPolicy.enabled=false,networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8", "Cannot use networkPolicy.clients"],
     ["storage.size=1Gi", 'Cannot change storage.size from "10Gi" to "1Gi"'],
   ])("refuses an upgrade with %s", async (values, message) => {
     await expect(render(helm!, values, await render(helm!, ""))).rejects.toThrow(message);

@@ -1,29 +1,17 @@
 /** Renders the chart with Helm. A small API server answers the lookups of the chart with the objects that were applied before. */
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { mustRun } from "../../compat/support/process.ts";
 
-export const ROOT = resolve(import.meta.dir, "../../..");
-export const CHART = join(ROOT, "deploy/helm/barnabas");
-
-export interface Container {
-  readonly image: string;
-  readonly command: readonly string[];
-  readonly args?: readonly string[];
-  readonly env: readonly {
-    readonly name: string;
-    readonly value?: string;
-    readonly valueFrom?: { readonly configMapKeyRef?: { readonly key: string } };
-  }[];
-  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
-  readonly readinessProbe: { readonly httpGet: { readonly path: string; readonly scheme: string } };
-  readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
-}
+export const CHART = resolve(import.meta.dir, "../../../deploy/helm/barnabas");
 
 export interface Manifest {
   readonly kind: string;
   readonly metadata: { readonly name: string };
   readonly data?: Readonly<Record<string, string>>;
-  readonly spec?: { readonly replicas: number; readonly template: { readonly spec: { readonly containers: readonly Container[] } } };
+  readonly spec?: {
+    readonly replicas: number;
+    readonly template: { readonly spec: { readonly containers: readonly { readonly image: string }[] } };
+  };
 }
 
 export const find = (objects: readonly Manifest[], kind: string) => objects.find((object) => object.kind === kind);
@@ -37,14 +25,17 @@ const KINDS: Readonly<Record<string, readonly string[]>> = {
   "v1": ["ConfigMap", "Secret", "Service", "PersistentVolumeClaim"],
   "apps/v1": ["StatefulSet"],
   "policy/v1": ["PodDisruptionBudget"],
+  "networking.k8s.io/v1": ["NetworkPolicy"],
 };
-const plural = (kind: string) => `${kind.toLowerCase()}s`;
+const plural = (kind: string) => `${kind.toLowerCase().replace(/y$/, "ie")}s`;
 
 function answer(path: string, applied: readonly Manifest[]): object | undefined {
   if (path === "/version") return { major: "1", minor: "28", gitVersion: "v1.28.0" };
   if (path === "/api") return { versions: ["v1"] };
   if (path === "/apis") {
-    return { groups: ["apps", "policy"].map((name) => ({ name, versions: [{ groupVersion: `${name}/v1`, version: "v1" }] })) };
+    return {
+      groups: ["apps", "policy", "networking.k8s.io"].map((name) => ({ name, versions: [{ groupVersion: `${name}/v1`, version: "v1" }] })),
+    };
   }
   const groupVersion = path.replace(/^\/apis?\//, "");
   const resources = KINDS[groupVersion]?.map((kind) => ({ kind, name: plural(kind), namespaced: true }));

@@ -1,6 +1,12 @@
 # Removes the nodes from number REPLICAS on, before Kubernetes deletes their pods. A failure stops the upgrade.
 set -euo pipefail
 
+# An upgrade or a rollback that deletes no pod may be the repair of the cluster. The request finds a node that "kubectl scale" has added.
+if ((${CURRENT_REPLICAS:-0} <= REPLICAS)) && ! barnabas health --url "${HOST_PATTERN/ID/$REPLICAS}:9644" &>/dev/null; then
+  echo "No pod has to leave"
+  exit 0
+fi
+
 for ((id = 0; id < REPLICAS; id++)); do
   url=${HOST_PATTERN/ID/$id}:9644
   state=$(barnabas cluster balance --dry-run --json --url "$url") || continue
@@ -14,9 +20,5 @@ for ((id = 0; id < REPLICAS; id++)); do
   exit 0
 done
 
-# An upgrade that deletes no pod may be the repair of the cluster. In a rollback, only DNS knows the current pods.
-if ((CURRENT_REPLICAS > REPLICAS)) || getent hosts "${HOST_PATTERN/ID/$REPLICAS}"; then
-  echo "Cannot scale down to $REPLICAS: the cluster does not answer. Keep the number of replicas until it runs again" >&2
-  exit 1
-fi
-echo "The cluster does not answer. Continuing, because no pod has to leave"
+echo "Cannot scale down to $REPLICAS: the cluster does not answer. Keep the number of replicas until it runs again" >&2
+exit 1

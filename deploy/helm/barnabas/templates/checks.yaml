@@ -9,6 +9,9 @@
 {{- if and (not .Values.security.enabled) (or .Values.security.existingSecret .Values.security.hostNames) }}
   {{- fail "Cannot use security.existingSecret or security.hostNames with security.enabled=false. Remove them, or turn security on" }}
 {{- end }}
+{{- if and (.Values.networkPolicy).clients (not .Values.networkPolicy.enabled) }}
+  {{- fail "Cannot use networkPolicy.clients with networkPolicy.enabled=false. Remove them, or turn the policy on" }}
+{{- end }}
 
 {{- $settings := keys (.Values.settings | default dict) }}
 {{- range .Values.extraEnv }}

@@ -24,8 +24,9 @@ spec:
             {{- include "barnabas.env" . | nindent 12 }}
             - name: REPLICAS
               value: {{ quote .Values.replicas }}
+            # Read when the Job runs: a rollback repeats this text, so a lookup would give the number of an earlier time.
             - name: CURRENT_REPLICAS
-              value: {{ lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | quote }}
+              valueFrom: { configMapKeyRef: { name: {{ $name }}, key: replicas, optional: true } }
           resources:
             requests: { cpu: 50m, memory: 64Mi }
             limits: { memory: 256Mi }

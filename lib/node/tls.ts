@@ -88,11 +88,16 @@ export class NodeTls {
   /** Loads credentials and reloads them until `close`. They appear in the metrics and in the diagnosis. @throws {InvalidCredentials} */
   async watch(listener: string, sources: TlsSources, deadline: Deadline): Promise<WatchedCredentials> {
     let refusal: InvalidCredentials | null = null;
-    const files = await watchCredentials(this.#io, sources, deadline, (result) => {
+    const warn = () => files.warning !== null && log("warn", "The certificate chain may be incomplete", { listener, cause: files.warning });
+    const files: WatchedCredentials = await watchCredentials(this.#io, sources, deadline, (result) => {
       refusal = result;
-      if (result === null) log("info", "Reloaded the TLS files", { listener, expires: new Date(files.expiresAt).toISOString() });
-      else log("error", "Refused changed TLS files: the previous ones stay in use", { listener, cause: result.message });
+      if (result !== null) {
+        return log("error", "Refused changed TLS files: the previous ones stay in use", { listener, cause: result.message });
+      }
+      log("info", "Reloaded the TLS files", { listener, expires: new Date(files.expiresAt).toISOString() });
+      warn();
     });
+    warn();
     this.#watched.push({ listener, files, refusal: () => refusal?.message ?? null });
     return files;
   }

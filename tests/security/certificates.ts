@@ -4,6 +4,9 @@ import type { TlsCredentials } from "../../lib/io/mod.ts";
 
 const DAY_MS = 86_400_000;
 
+const SIGNATURES = { sha1: "2a8648ce3d0401", sha256: "2a8648ce3d040302" };
+type KeyPair = { readonly publicKey: KeyObject; readonly privateKey: KeyObject };
+
 export interface TestCertificate {
   /** In PEM format. */
   readonly certificate: string;
@@ -16,6 +19,13 @@ export interface CertificateOptions {
   /** Days from now. Default: from -2 to 30. */
   readonly fromDays?: number;
   readonly days?: number;
+  /** Values in hexadecimal by OID in hexadecimal. They replace the usual extensions, and null removes one. A `!` marks it as critical. */
+  readonly extensions?: Readonly<Record<string, string | null>>;
+  /** Version 1 has no extensions. */
+  readonly isVersion1?: boolean;
+  readonly hash?: keyof typeof SIGNATURES;
+  /** Default: a new key of the curve P-256. */
+  readonly keys?: KeyPair;
 }
 
 /** An attribute of a subject: OID in hexadecimal, value, and the tag of the value. Default: UTF8String. */
@@ -28,23 +38,26 @@ export class TestAuthority implements TestCertificate {
   readonly certificate: string;
   readonly key: string;
   readonly #name: string;
-  readonly #keys = newKeys();
+  readonly keys: KeyPair;
 
   /** @param parent makes this an intermediate authority. */
-  constructor(name = "Test CA", parent?: TestAuthority) {
+  constructor(name = "Test CA", parent?: TestAuthority, options: CertificateOptions = {}) {
     this.#name = name;
-    const usage = extension("551d0f", der(3, hex("0106")));
-    this.certificate = (parent ?? this).#sign(name, this.#keys.publicKey, {}, [extension("551d13", der(0x30, der(1, hex("ff")))), usage]);
-    this.key = pemOf(this.#keys.privateKey);
+    this.keys = options.keys ?? newKeys();
+    this.certificate = (parent ?? this).#sign(name, this.keys.publicKey, options, { "551d13": "30030101ff", "551d0f": "03020106" });
+    this.key = pemOf(this.keys.privateKey);
   }
 
   /** Returns a certificate for servers and clients. */
   issue(subject: Subject, options: CertificateOptions = {}): TestCertificate {
-    const { publicKey, privateKey } = newKeys();
+    const { publicKey, privateKey } = options.keys ?? newKeys();
     const names = (options.altNames ?? ["localhost", "127.0.0.1"]).map((name) =>
       /^[\d.]+$/.test(name) ? der(0x87, Buffer.from(name.split(".").map(Number))) : der(0x82, Buffer.from(name))
     );
-    return { certificate: this.#sign(subject, publicKey, options, [extension("551d11", der(0x30, ...names))]), key: pemOf(privateKey) };
+    return {
+      certificate: this.#sign(subject, publicKey, options, { "551d11": der(0x30, ...names).toString("hex") }),
+      key: pemOf(privateKey),
+    };
   }
 
   /** Returns credentials that trust this authority. Without a subject, they have no certificate. */
@@ -52,16 +65,21 @@ export class TestAuthority implements TestCertificate {
     return { identity: subject === undefined ? null : this.issue(subject, options), trusted: [this.certificate] };
   }
 
-  #sign(subject: Subject, key: KeyObject, { fromDays = -2, days = 30 }: CertificateOptions, extensions: readonly Buffer[]): string {
-    const algorithm = der(0x30, der(6, hex("2a8648ce3d040302")));
+  #sign(subject: Subject, key: KeyObject, options: CertificateOptions, usual: Readonly<Record<string, string>>): string {
+    const { fromDays = -2, days = 30, hash = "sha256", isVersion1 = false } = options;
+    const extensions = Object.entries({ ...usual, ...options.extensions }).flatMap(([oid, value]) =>
+      value === null ? [] : [extension(oid, value)]
+    );
+    const algorithm = der(0x30, der(6, hex(SIGNATURES[hash])));
     const time = (day: number) => der(0x17, Buffer.from(new Date(Date.now() + day * DAY_MS).toISOString().replace(/^..|[-:T]|\.\d+/g, "")));
     const content = der(
       0x30,
-      ...[der(0xa0, der(2, hex("02"))), der(2, hex("01"), randomBytes(8)), algorithm, encodeName(this.#name)],
+      ...isVersion1 ? [] : [der(0xa0, der(2, hex("02")))],
+      ...[der(2, hex("01"), randomBytes(8)), algorithm, encodeName(this.#name)],
       ...[der(0x30, time(fromDays), time(days)), encodeName(subject), key.export({ format: "der", type: "spki" })],
-      der(0xa3, der(0x30, ...extensions)),
+      ...isVersion1 ? [] : [der(0xa3, der(0x30, ...extensions))],
     );
-    const signed = der(0x30, content, algorithm, der(3, hex("00"), sign("sha256", content, this.#keys.privateKey)));
+    const signed = der(0x30, content, algorithm, der(3, hex("00"), sign(hash, content, this.keys.privateKey)));
     return `-----BEGIN CERTIFICATE-----\n${signed.toString("base64").replace(/.{1,64}/g, "$&\n")}-----END CERTIFICATE-----\n`;
   }
 }
@@ -77,7 +95,8 @@ export const derOf = (pem: string): Buffer => Buffer.from(pem.replace(/-----[^-]
 const newKeys = () => generateKeyPairSync("ec", { namedCurve: "P-256" });
 const pemOf = (key: KeyObject): string => String(key.export({ format: "pem", type: "pkcs8" }));
 const hex = (text: string): Buffer => Buffer.from(text, "hex");
-const extension = (oid: string, value: Buffer): Buffer => der(0x30, der(6, hex(oid)), der(4, value));
+const extension = (oid: string, value: string): Buffer =>
+  der(0x30, der(6, hex(oid)), ...value.startsWith("!") ? [der(1, hex("ff"))] : [], der(4, hex(value.replace("!", ""))));
 
 function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   const content = Buffer.concat(parts);

@@ -8,7 +8,7 @@ import { type Address, loadCredentials, nextTurn, type TlsClient, type TlsServer
 import { deno, isBun } from "../../lib/io/real/runtime.ts";
 import { bind } from "../../lib/io/real/tcp_node.ts";
 import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../lib/io/real/tls.ts";
-import { TestAuthority } from "./certificates.ts";
+import { TestAuthority, type TestCertificate } from "./certificates.ts";
 import { atEnd, closeAll, dial, End, io, isServed, LOOPBACK, soon } from "./tls_setup.ts";
 
 afterEach(closeAll);
@@ -93,6 +93,92 @@ test("a chain with an intermediate authority is accepted", async () => {
   const narrow = await serve({ clientAuth: "required", credentials: { identity: ca.issue("s"), trusted: [intermediate.certificate] } });
   expect(await seenAs(narrow.address, holding({ certificate, key }))).toBe("CN=alice");
   expect(await isServed(narrow.address, holding(ca.issue("bob")))).toBe(false);
+});
+
+/** Two generations of an authority. The certificates of the tests have no key identifiers, so only the signature tells them apart. */
+const twins = [ca, new TestAuthority()];
+const bothTrusted = twins.map(({ certificate }) => certificate);
+/** Deno reports the signature that does not match the other authority. */
+const EXPIRED = deno === undefined ? /expired/ : /not signed/;
+const chained = ({ certificate, key }: TestCertificate, ...issuers: readonly TestCertificate[]) => ({
+  certificate: certificate + issuers.map((issuer) => issuer.certificate).join(""),
+  key,
+});
+
+test.each([...VERSIONS])("a server accepts the clients of two authorities with the same name, and no others, with %s", async (version) => {
+  const options = { credentials: { identity: ca.issue("s"), trusted: bothTrusted }, versions: [version] };
+  const [required, requested] = [await serve({ ...options, clientAuth: "required" }), await serve({ ...options, clientAuth: "requested" })];
+  for (const authority of twins) {
+    const intermediate = new TestAuthority("Intermediate", authority);
+    const identities = [authority.issue("alice"), chained(intermediate.issue("alice"), intermediate, authority)];
+    if (deno === undefined) identities.push(authority.issue("alice", { isVersion1: true }));
+    for (const identity of identities) {
+      for (const { address } of [required, requested]) expect(await seenAs(address, holding(identity))).toBe("CN=alice");
+    }
+  }
+  const forger = new TestAuthority();
+  const refused = [
+    [null, /certificate is required/],
+    [forger.issue("mallory"), /not signed/],
+    [forger.issue("mallory", { isVersion1: true }), /not signed/],
+    [chained(forger.issue("mallory"), forger), /not signed|self-signed/],
+    ...twins.map((authority) => [authority.issue("mallory", { days: -1 }), EXPIRED] as const),
+  ] as const;
+  for (const [identity, reason] of refused) {
+    expect(await isServed(required.address, holding(identity))).toBe(false);
+    expect((await required.ends.at(-1)!.closed)?.message).toMatch(reason);
+    expect(await seenAs(requested.address, holding(identity))).toBe("anonymous");
+  }
+});
+
+test.each([...VERSIONS])(
+  "a client accepts the servers of two authorities with the same name, and checks the host, with %s",
+  async (version) => {
+    const client: TlsClient = { credentials: { identity: null, trusted: bothTrusted }, verify: "host", versions: [version] };
+    for (const authority of twins) {
+      const { address } = await serve({ credentials: authority.credentials("server") });
+      expect((await dial(address, client)).socket.tls!.peer!.subject).toBe("CN=server");
+      await expect(dial(address, { ...client, serverName: "elsewhere" })).rejects.toThrow(/ERR_TLS_CERT_ALTNAME_INVALID/);
+      expect(await isServed(address, { ...client, serverName: "elsewhere", verify: "chain" })).toBe(true);
+      await expect(dial((await serve({ credentials: authority.credentials("s", { days: -1 }) })).address, client)).rejects.toThrow(EXPIRED);
+    }
+    const { address } = await serve({ credentials: new TestAuthority().credentials("server") });
+    for (const verify of ["host", "chain"] as const) await expect(dial(address, { ...client, verify })).rejects.toThrow(/not signed/);
+    expect((await dial(address, { ...client, verify: "none" })).socket.tls!.peer).toBeNull();
+  },
+);
+
+test("authorities with the same name are accepted if the handshake arrives in small pieces", async () => {
+  const relay = async (from: NetSocket, to: NetSocket) => {
+    for await (const chunk of from) {
+      for (let at = 0; at < chunk.length; at += 50) {
+        to.setNoDelay().write(chunk.subarray(at, at + 50));
+        for (let turn = 0; turn < 3; turn++) await nextTurn(io);
+      }
+    }
+  };
+  for (const authority of twins) {
+    const credentials = { identity: authority.issue("node"), trusted: bothTrusted };
+    const { address } = await serve({ clientAuth: "required", credentials });
+    const slow = await tcpServer((client) => {
+      const server = createConnection(address);
+      const close = () => [client, server].forEach((socket) => socket.destroy());
+      Promise.race([relay(client, server), relay(server, client)]).then(close, close);
+    });
+    expect(await seenAs(slow, { credentials, verify: "host" })).toBe("CN=node");
+  }
+});
+
+test("a client refuses a forged chain with a certificate of version 1, and accepts a root of that version", async () => {
+  const forger = new TestAuthority();
+  const intermediate = new TestAuthority("Intermediate", forger, { isVersion1: true });
+  for (const identity of [forger.issue("server", { isVersion1: true }), chained(intermediate.issue("server"), intermediate)]) {
+    const { address } = await serve({ credentials: { identity, trusted: [] } });
+    await expect(dial(address, { ...anonymous, verify: "chain" })).rejects.toThrow(/not signed|version 1|INVALID_CA|INVALID_PURPOSE/);
+  }
+  const root = new TestAuthority("Old root", undefined, { isVersion1: true });
+  const { address } = await serve({ credentials: root.credentials("server") });
+  expect(await isServed(address, { credentials: root.credentials(), verify: "host" })).toBe(true);
 });
 
 test("listen() refuses options that would leave clients unverified", async () => {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { nameMappingOf } from "../../lib/config/mod.ts";
 import { MAPPING_RULES } from "../../lib/config/security/principal_rules.ts";
 import { InvalidCredentials, loadCredentials, type TlsSources, watchCredentials } from "../../lib/io/mod.ts";
+import { deno, isBun } from "../../lib/io/real/runtime.ts";
 import { altNamesOf, subjectOf } from "../../lib/io/tls/subject.ts";
 import { CN, derOf, O, OU, type Subject, TestAuthority } from "./certificates.ts";
 import { atEnd, closeAll, io, soon, temporaryFolder } from "./tls_setup.ts";
@@ -35,6 +36,58 @@ test("passwords can be empty, have accents, and differ for the key", async () =>
   for (const format of FORMATS.slice(1)) {
     await expect(load({ keyStore: [golden(`ec-${format}`)], keyStorePassword: "hunter2" })).rejects.toThrow(/password is wrong/);
   }
+});
+
+test("keys in all encryptions of PKCS#5 and PKCS#12 that Java reads are decrypted", async () => {
+  const { identity } = await load({ keyStore: [golden("ec-aes.pem")], keyPassword: "secret" });
+  const keys = readFileSync(golden("ec-encryptions.pem").path, "utf8").split("# ").slice(1);
+  expect(keys).toHaveLength(15);
+  for (const keyStore of [...keys.map((key) => inline(key, identity!.certificate)), [golden("ec-rc4.p12")]]) {
+    expect((await load({ keyStore, keyStorePassword: "secret" })).identity).toEqual(identity);
+    await expect(load({ keyStore, keyStorePassword: "hunter2" })).rejects.toThrow(/password is wrong/);
+  }
+  await expect(load({ keyStore: [golden("ec-scrypt.pem")], keyPassword: "secret" })).rejects.toThrow(/not supported.*"openssl pkey /);
+});
+
+test("an RSA-PSS key is loaded in Node.js, and refused with the true reason elsewhere", async () => {
+  const loading = load({ keyStore: [golden("pss.pem")] });
+  if (isBun || deno !== undefined) await expect(loading).rejects.toThrow(/cannot use an RSA-PSS key.*"openssl req /);
+  else expect(subject((await loading).identity!.certificate)).toBe("CN=pss");
+});
+
+/** Returns the chain that is sent for a key store with these certificates, the days until it expires, and the warning. */
+async function sent(key: string, ...certificates: readonly { readonly certificate: string }[]) {
+  const keyStore = inline(key, ...certificates.map(({ certificate }) => certificate));
+  const { credentials, expiresAt, warning } = await watchCredentials(io, { keyStore, trustStore: [] }, soon(), () => {});
+  return { chain: credentials.identity!.certificate, days: Math.round((expiresAt - Date.now()) / 86_400_000), warning };
+}
+
+test("the chain has the issuer that signed it, in its longest valid generation", async () => {
+  const signer = new TestAuthority("Intermediate", ca, { days: 20 });
+  const generations = [{ days: -1 }, { days: 10 }, { fromDays: 5, days: 90 }]
+    .map((dates) => new TestAuthority("Intermediate", ca, { ...dates, keys: signer.keys }));
+  const newer = new TestAuthority("Intermediate", ca, { days: 60 });
+  const leaf = signer.issue("server");
+  expect(await sent(leaf.key, leaf, newer, ...generations, signer, ca))
+    .toEqual({ chain: leaf.certificate + signer.certificate, days: 20, warning: null });
+  await expect(sent(leaf.key, leaf, generations[2]!)).rejects.toThrow(/"CN=Intermediate" is not valid before/);
+});
+
+test("the chain has the certificate in which an old root signs its successor with the same name", async () => {
+  const successor = new TestAuthority("Test CA", ca);
+  const leaf = successor.issue("server");
+  expect((await sent(leaf.key, leaf, ca, successor)).chain).toBe(leaf.certificate + successor.certificate);
+});
+
+test("an expired cross-certificate is not sent, with a warning unless the store has the root", async () => {
+  const cross = new TestAuthority("Test CA", new TestAuthority("Old root"), { days: -1, keys: ca.keys });
+  const intermediate = new TestAuthority("Intermediate", ca);
+  const leaf = intermediate.issue("server");
+  const expected = { chain: leaf.certificate + intermediate.certificate, days: 30 };
+  const { warning, ...rest } = await sent(leaf.key, leaf, intermediate, cross);
+  expect(rest).toEqual(expected);
+  expect(warning).toMatch(/"CN=Test CA" expired at .* is not sent/);
+  expect(await sent(leaf.key, leaf, intermediate, cross, ca)).toEqual({ ...expected, warning: null });
 });
 
 test("a trust store gives its trusted entries, but not the issuers of its keys", async () => {

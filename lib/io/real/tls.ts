@@ -4,7 +4,7 @@
  */
 import { createHash, X509Certificate } from "node:crypto";
 import type { Socket as NetSocket } from "node:net";
-import { checkServerIdentity, connect, createServer, type Server, type TLSSocket } from "node:tls";
+import { checkServerIdentity, connect, createServer, type PeerCertificate, type Server, type TLSSocket } from "node:tls";
 import { InvalidCredentials } from "../errors.ts";
 import { altNamesOf, subjectOf } from "../tls/subject.ts";
 import type { TlsClient, TlsCredentials, TlsServer, TlsSession } from "../tls/types.ts";
@@ -12,6 +12,7 @@ import { realClock, realTimers } from "./clock.ts";
 import { deno, isBun } from "./runtime.ts";
 import { isIpAddress, type Secured } from "./tcp.ts";
 import { contextOptions } from "./tls_options.ts";
+import { acceptOnNode, ignoreWrongAuthority, needsOwnCheck, type NodeServer, NOT_SIGNED, verdictOf, VERSION_1 } from "./tls_trust.ts";
 
 /** Time from the accept to the end of the handshake. */
 const HANDSHAKE_MS = 10_000;
@@ -19,6 +20,7 @@ const HANDSHAKE_MS = 10_000;
 export const HANDSHAKES_PER_TURN = 8;
 /** Maximum number of client certificates that may resume a session on Deno. The least recently used one is forgotten first. */
 const VERIFIED_MAX = 10_000;
+const CERTIFICATE_REQUIRED = "a client certificate is required";
 const HANDSHAKE_RECORD = 22;
 const RECORD_HEADER_BYTES = 5;
 const MESSAGE_HEADER_BYTES = 4;
@@ -28,9 +30,6 @@ const HELLO_RECORDS_MAX = 64;
 
 /** Receives the connection after the handshake, or the reason of the failure. Null means that the client left without sending anything. */
 type Done = (result: Secured | string | null) => void;
-
-/** The method is missing before Node.js 20.18. A trust store must then contain the root. */
-type NodeServer = { readonly _sharedCreds: { readonly context: { setAllowPartialTrustChain?(): void } } };
 
 /** Runs the server's side of the handshakes of one listener. The listener limits their number. */
 export class TlsAcceptor {
@@ -96,19 +95,20 @@ export class TlsAcceptor {
       this.#isTurnScheduled = false;
       for (const tcp of this.#waiting.values().take(HANDSHAKES_PER_TURN).toArray()) {
         this.#waiting.delete(tcp);
-        if (!tcp.destroyed) this.#server().emit("connection", tcp);
+        if (!tcp.destroyed) this.#start(tcp);
       }
       this.#scheduleTurn();
     });
   }
 
-  #server(): Server {
-    const { credentials } = this.#options;
+  #start(tcp: NetSocket): void {
+    const { credentials, clientAuth } = this.#options;
     if (credentials !== this.#current.credentials) {
       if (this.#current.credentials.trusted.some((one) => !credentials.trusted.includes(one))) this.#verified.clear();
       this.#current = this.#serverFor(credentials);
     }
-    return this.#current.server;
+    if (!isBun && clientAuth !== "none" && needsOwnCheck(credentials)) acceptOnNode(this.#current.server, tcp);
+    else this.#current.server.emit("connection", tcp);
   }
 
   /** Returns a server that never listens: it is given the connections. */
@@ -123,9 +123,9 @@ export class TlsAcceptor {
     const server = createServer({
       ...contextOptions(this.#options),
       requestCert: clientAuth !== "none",
-      rejectUnauthorized: clientAuth === "required",
+      rejectUnauthorized: clientAuth === "required" && !needsOwnCheck(credentials),
     });
-    // The server of Node.js does not pass the option `allowPartialTrustChain` on.
+    // The server of Node.js does not pass the option `allowPartialTrustChain` on. Before 20.18, a trust store must contain the root.
     if (!isBun && deno === undefined) (server as unknown as NodeServer)._sharedCreds.context.setAllowPartialTrustChain?.();
     server.on("tlsClientError", (error, socket) => this.#finish(tcpOf(socket), reasonOf(socket.authorizationError ?? error)));
     server.on("secureConnection", (socket) => {
@@ -133,20 +133,27 @@ export class TlsAcceptor {
       tcp.allowHalfOpen = socket.allowHalfOpen = true;
       socket.on("error", (error) => this.#finish(tcp, reasonOf(error)));
       const certificate = clientAuth === "none" ? null : this.#trustedCertificate(socket, credentials);
-      const isRefused = !this.#unfinished.has(tcp) || (clientAuth === "required" && certificate === null);
-      if (isRefused) socket.destroy();
-      this.#finish(tcp, isRefused ? "the client has no trusted certificate" : secured(socket, tcp, certificate, own));
+      const isUntrusted = typeof certificate === "string";
+      const refusal = clientAuth === "required" && isUntrusted ? certificate : null;
+      if (refusal !== null || !this.#unfinished.has(tcp)) {
+        socket.destroy();
+        return this.#finish(tcp, refusal);
+      }
+      this.#finish(tcp, secured(socket, tcp, isUntrusted ? null : certificate, own));
     });
     return { credentials, server };
   }
 
-  #trustedCertificate(socket: TLSSocket, credentials: TlsCredentials): Uint8Array | null {
+  /** Returns the client's certificate, or the reason why it is not trusted. */
+  #trustedCertificate(socket: TLSSocket, credentials: TlsCredentials): Uint8Array | string {
     const { raw, valid_to: validTo } = socket.getPeerCertificate() ?? {};
-    if (!socket.authorized || raw === undefined) return null;
+    if (raw === undefined) return CERTIFICATE_REQUIRED;
+    const verdict = verdictOf(socket, credentials, "client");
+    if (verdict !== true) return verdict || reasonOf(socket.authorizationError);
     if (deno === undefined) return raw;
     const hash = sha256(raw).toString("base64");
     const isKnown = this.#verified.delete(hash);
-    if (socket.isSessionReused() && !(isKnown && Date.parse(validTo) >= realClock.wall())) return null;
+    if (socket.isSessionReused() && !(isKnown && Date.parse(validTo) >= realClock.wall())) return "the client has no trusted certificate";
     if (isKnown || credentials === this.#current.credentials) this.#verified.add(hash);
     if (this.#verified.size > VERIFIED_MAX) this.#verified.delete(this.#verified.values().next().value!);
     return raw;
@@ -180,23 +187,29 @@ function helloState(received: Buffer): "complete" | "incomplete" | "tooLarge" {
 
 /** Runs the client's side of a handshake. Rejects with an error whose message is the reason. The caller closes `tcp` in that case. */
 export function connectTls(tcp: NetSocket, host: string, options: TlsClient): Promise<Secured> {
-  const { verify, serverName = host } = options;
+  const { verify, credentials, serverName = host } = options;
+  const hostError = (certificate: PeerCertificate) => verify === "host" ? checkServerIdentity(serverName, certificate) : undefined;
   return new Promise((resolve, reject) => {
     const socket = connect({
       ...contextOptions(options),
       socket: tcp,
       host: serverName,
       ...isIpAddress(serverName) ? {} : { servername: serverName },
-      rejectUnauthorized: verify !== "none",
-      checkServerIdentity: (_host, certificate) => verify === "host" ? checkServerIdentity(serverName, certificate) : undefined,
+      rejectUnauthorized: verify !== "none" && !needsOwnCheck(credentials),
+      checkServerIdentity: (_host, certificate) => hostError(certificate),
     });
+    if (!isBun && needsOwnCheck(credentials)) ignoreWrongAuthority(socket);
     const closed = "the server closed the connection during the TLS handshake. Check that this port uses TLS";
     socket.on("error", (error: NodeJS.ErrnoException) => reject(new Error(error.code === "ECONNRESET" ? closed : reasonOf(error))));
     socket.once("close", () => reject(new Error(closed)));
     socket.once("secureConnect", () => {
-      const { raw } = socket.getPeerCertificate() ?? {};
-      if (raw === undefined) reject(new Error("the server has sent no certificate"));
-      else resolve(secured(socket, tcp, socket.authorized ? raw : null, raw));
+      const certificate = socket.getPeerCertificate();
+      if (certificate?.raw === undefined) return reject(new Error("the server has sent no certificate"));
+      const verdict = verdictOf(socket, credentials, "server");
+      const error = verdict === true ? hostError(certificate) : verdict === false ? socket.authorizationError : new Error(verdict);
+      if (verdict === true && error === undefined) resolve(secured(socket, tcp, certificate.raw, certificate.raw));
+      else if (verify === "none") resolve(secured(socket, tcp, null, certificate.raw));
+      else reject(new Error(reasonOf(error!)));
     });
   });
 }
@@ -223,11 +236,11 @@ function namesOf(certificate: Uint8Array): TlsSession["peer"] {
 }
 
 const EXPLANATIONS: readonly (readonly [RegExp, string])[] = [
-  [/CERTIFICATE_REQUIRED|DID_NOT_RETURN_A_CERT|CertificateRequired|sent no certificates/, "a client certificate is required"],
+  [/CERTIFICATE_REQUIRED|DID_NOT_RETURN_A_CERT|CertificateRequired|sent no certificates/, CERTIFICATE_REQUIRED],
   [/ALERT_(?:UNKNOWN_CA|BAD_CERT|CERTIFICATE_UNKNOWN)/, "the other end does not accept our certificate"],
   [
     /UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|SIGNATURE_FAILURE/,
-    "the other end's certificate is not signed by a trusted authority",
+    deno === undefined ? NOT_SIGNED : `${NOT_SIGNED}, or has version 1. ${VERSION_1}`,
   ],
   // In TLS 1.3, OpenSSL sends its alert unencrypted.
   [/BAD_PACKET_LENGTH|BAD_DECRYPT|BAD_RECORD_MAC/, "a record cannot be decrypted. The other end may not trust our certificate"],
@@ -236,7 +249,7 @@ const EXPLANATIONS: readonly (readonly [RegExp, string])[] = [
   [/PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|NO_SHARED_CIPHER/, "the two ends have no TLS version or cipher suite in common"],
 ];
 
-/** @param error is a string if the verification of a client's certificate has failed. */
+/** @param error is a string if the verification of a certificate has failed. */
 function reasonOf(error: NodeJS.ErrnoException & { readonly reason?: string } | string): string {
   const [code, text] = typeof error === "string" ? [error, "the certificate is refused"] : [error.code, error.reason ?? error.message];
   const explanation = EXPLANATIONS.find(([pattern]) => pattern.test(`${code} ${text}`))?.[1] ?? text.trim();

@@ -20,6 +20,8 @@ export interface WatchedCredentials {
   readonly credentials: TlsCredentials;
   /** Milliseconds since 1970 at which the certificate chain, or the last trusted certificate, expires. Infinity without certificates. */
   readonly expiresAt: number;
+  /** A problem of the latest credentials that may make the other end refuse them. */
+  readonly warning: string | null;
   close(): void;
 }
 

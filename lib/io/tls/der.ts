@@ -23,6 +23,9 @@ export function childrenOf({ content }: Element): Element[] {
   return children;
 }
 
+/** Returns an integer that is not negative. */
+export const integerOf = ({ content }: Element): number => content.reduce((sum, byte) => sum * 256 + byte, 0);
+
 /** Returns an object identifier in dotted form. */
 export function oidOf({ content }: Element): string {
   const numbers: bigint[] = [];

@@ -2,7 +2,8 @@
 import { createHash, createPrivateKey, generateKeyPairSync, type KeyObject, randomBytes, sign, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import forge from "node-forge";
-import { childrenOf, elementAt, oidOf } from "./der.ts";
+import { childrenOf, elementAt } from "./der.ts";
+import { extensionsOf } from "./subject.ts";
 import type { TlsCredentials } from "./types.ts";
 
 type Identity = NonNullable<TlsCredentials["identity"]>;
@@ -33,7 +34,7 @@ export function issueCertificate(authority: Identity, request: CertificateReques
   const key = createPrivateKey(authority.key);
   if (!certificate.ca || key.asymmetricKeyType !== "ec") throw new Error("it must contain a certificate authority with an EC key");
   const fields = childrenOf(childrenOf(elementAt(certificate.raw))[0]!);
-  const keyId = childrenOf(childrenOf(fields.at(-1)!)[0]!).map(childrenOf).find(([oid]) => oidOf(oid!) === KEY_ID)?.at(-1);
+  const keyId = extensionsOf(certificate.raw).find(({ oid }) => oid === KEY_ID);
   const altNames = request.altNames.map((name) => isIP(name) === 0 ? { type: 2, value: name } : { type: 7, ip: name });
   return create(request, { name: decoded(fields[5]!.encoded), key }, nowMs, [
     { name: "basicConstraints", critical: true, cA: false },
@@ -41,7 +42,7 @@ export function issueCertificate(authority: Identity, request: CertificateReques
     { name: "extKeyUsage", serverAuth: true, clientAuth: true },
     { name: "subjectAltName", altNames },
     // Python 3.13 refuses certificates without this extension.
-    ...keyId === undefined ? [] : [{ name: "authorityKeyIdentifier", keyIdentifier: binary(elementAt(keyId.content).content) }],
+    ...keyId === undefined ? [] : [{ name: "authorityKeyIdentifier", keyIdentifier: binary(elementAt(keyId.value).content) }],
   ]);
 }
 

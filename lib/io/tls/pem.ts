@@ -15,6 +15,7 @@ export function readPem(text: string): StoreEntries {
     const der = Buffer.from(base64, "base64");
     if (label === "CERTIFICATE") certificates.push(der);
     else if (label === "ENCRYPTED PRIVATE KEY") keys.push(async (password) => (await import("./pkcs12.ts")).decryptKey(der, password));
+    else if (label === "PRIVATE KEY") keys.push(() => der);
     else if (label.endsWith("PRIVATE KEY")) {
       keys.push(() => `-----BEGIN ${label}-----\n${base64.replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`);
     } else if (label === "X509 CRL") throw new Error("revocation lists are not supported. Remove the list, and deny the user with an ACL");

@@ -1,9 +1,11 @@
 /**
- * Reads PKCS#12 stores (RFC 7292) and encrypted PKCS#8 keys. node-forge decodes and decrypts, also with the ciphers of Java 8 and OpenSSL 1
- * that the runtimes lack. Its own reader of stores is not used, because it supports only RSA and one password.
+ * Reads PKCS#12 stores (RFC 7292) and encrypted PKCS#8 keys. node-forge decodes them. Its own reader of stores is not used, because it
+ * supports only RSA and one password.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import forge from "node-forge";
+import { elementAt } from "./der.ts";
+import { decrypt } from "./encryption.ts";
 import type { StoreEntries } from "./types.ts";
 
 type Node = forge.asn1.Asn1;
@@ -15,7 +17,6 @@ const OIDS = {
   certificateBag: "1.2.840.113549.1.12.10.1.3",
   localKeyId: "1.2.840.113549.1.9.21",
   trustedByJava: "2.16.840.1.113894.746875.1.1",
-  pbes2: "1.2.840.113549.1.5.13",
 };
 const MAC_HASHES: Readonly<Record<string, "sha1" | "sha256" | "sha384" | "sha512">> = {
   "1.3.14.3.2.26": "sha1",
@@ -28,10 +29,7 @@ const MAC_ITERATIONS_MAX = 200_000;
 const MAC_KEY_ID = 3;
 const DAMAGED = "the content is damaged, or is not PKCS#12";
 
-/** Functions of node-forge that its type declarations lack. Bytes are strings with one character per byte. */
-const { pbe } = forge.pki as unknown as {
-  readonly pbe: { getCipher(oid: string, parameters: Node, password: string): forge.cipher.BlockCipher };
-};
+/** The type declarations of node-forge lack these options. Bytes are strings with one character per byte. */
 const { fromDer } = forge.asn1 as unknown as { fromDer(bytes: string, options: { decodeBitStrings: boolean }): Node };
 
 export function readPkcs12(file: Buffer, password: string): StoreEntries {
@@ -41,7 +39,7 @@ export function readPkcs12(file: Buffer, password: string): StoreEntries {
   const bags = childrenOf(decode(content)).flatMap((part) => {
     const body = child(part, 1, 0);
     const isPlain = oidOf(child(part, 0)) === OIDS.data;
-    return childrenOf(decode(isPlain ? octetsOf(body) : decrypt(child(body, 1, 1), child(body, 1, 2), password)));
+    return childrenOf(decode(isPlain ? octetsOf(body) : decrypted(child(body, 1, 1), child(body, 1, 2), password)));
   });
   const ofType = (oid: string) => bags.filter((bag) => oidOf(child(bag, 0)) === oid);
   const encoded = (bag: Node) => bytesOf(forge.asn1.toDer(child(bag, 1, 0)).getBytes());
@@ -62,16 +60,11 @@ export function readPkcs12(file: Buffer, password: string): StoreEntries {
 export function decryptKey(der: Buffer, password: string | undefined): Uint8Array {
   if (password === undefined) throw new Error("the private key is encrypted, and no password is set");
   const info = decode(der.toString("latin1"));
-  return bytesOf(decrypt(child(info, 0), child(info, 1), password));
+  return bytesOf(decrypted(child(info, 0), child(info, 1), password));
 }
 
-function decrypt(algorithm: Node, data: Node, password: string): string {
-  const oid = oidOf(child(algorithm, 0));
-  // PBES2 takes the password in UTF-8, and the older algorithms in UTF-16.
-  const cipher = pbe.getCipher(oid, child(algorithm, 1), oid === OIDS.pbes2 ? Buffer.from(password).toString("latin1") : password);
-  cipher.update(forge.util.createBuffer(octetsOf(data)));
-  if (!cipher.finish()) throw new Error("the password is wrong");
-  return cipher.output.getBytes();
+function decrypted(algorithm: Node, data: Node, password: string): string {
+  return decrypt(elementAt(bytesOf(forge.asn1.toDer(algorithm).getBytes())), octetsOf(data), password);
 }
 
 function verifyMac(mac: Node, content: string, password: string): void {

@@ -1,8 +1,8 @@
 /**
- * The names in a certificate. The subject has the form of Java's `X500Principal.getName()` (RFC 2253), because Kafka's ACLs and mapping
+ * The names and extensions in a certificate. The subject has the form of Java's `X500Principal.getName()` (RFC 2253), because Kafka's ACLs and mapping
  * rules refer to that text. The runtimes' own texts differ from it and from each other.
  */
-import { childrenOf, type Element, elementAt, oidOf } from "./der.ts";
+import { childrenOf, type Element, elementAt, integerOf, oidOf } from "./der.ts";
 
 /** Java writes all other attributes, such as the email address, as OID=#HEX. */
 const KEYWORDS: Readonly<Record<string, string>> = {
@@ -54,12 +54,36 @@ function textOf({ tag, content }: Element): string | null {
   return text.isWellFormed() && Buffer.from(text, encoding).equals(bytes) ? text : null;
 }
 
+export interface Extension {
+  readonly oid: string;
+  readonly isCritical: boolean;
+  /** In DER format. */
+  readonly value: Uint8Array;
+}
+
+export function extensionsOf(certificate: Uint8Array): readonly Extension[] {
+  const extensions = fieldsOf(certificate).find(({ tag }) => tag === TAGS.extensions);
+  return (extensions === undefined ? [] : childrenOf(elementAt(extensions.content))).map(childrenOf).map((parts) => ({
+    oid: oidOf(parts[0]!),
+    isCritical: parts.length > 2 && integerOf(parts[1]!) !== 0,
+    value: parts.at(-1)!.content,
+  }));
+}
+
+/** Without extensions, `openssl x509 -req` writes version 1 before OpenSSL 3.2. Returns false also if the bytes are not in DER format. */
+export function isVersion3(certificate: Uint8Array): boolean {
+  try {
+    const { tag, content } = elementAt(elementAt(elementAt(certificate).content).content);
+    return tag === TAGS.version && integerOf(elementAt(content)) === 2;
+  } catch {
+    return false;
+  }
+}
+
 /** Returns the host names, URIs and IP addresses of the subjectAltName extension, without a prefix for their type. */
 export function altNamesOf(certificate: Uint8Array): readonly string[] {
-  const extensions = fieldsOf(certificate).find(({ tag }) => tag === TAGS.extensions);
-  const all = extensions === undefined ? [] : childrenOf(elementAt(extensions.content)).map(childrenOf);
-  const names = all.find(([id]) => oidOf(id!) === ALT_NAMES_OID)?.at(-1);
-  return (names === undefined ? [] : childrenOf(elementAt(names.content))).flatMap(({ tag, content }) => {
+  const names = extensionsOf(certificate).find(({ oid }) => oid === ALT_NAMES_OID);
+  return (names === undefined ? [] : childrenOf(elementAt(names.value))).flatMap(({ tag, content }) => {
     const bytes = Buffer.from(content);
     if (tag === TAGS.dnsName || tag === TAGS.uri) return [bytes.toString("latin1")];
     if (tag !== TAGS.ipAddress) return [];

@@ -2,17 +2,25 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { InvalidCredentials } from "../errors.ts";
+import { deno, isBun, runtimeName } from "../real/runtime.ts";
+import { chainOf, dateProblem, expiryOf } from "./chain.ts";
+import { childrenOf, elementAt, oidOf } from "./der.ts";
 import { JKS_MAGIC, readJks } from "./jks.ts";
 import { readPem } from "./pem.ts";
-import { subjectOf } from "./subject.ts";
+import { RSA_PSS } from "./verify.ts";
 import type { StoreEntries, StoreFile, TlsCredentials, TlsSources } from "./types.ts";
 
-/** Time by which the clock of a certificate's issuer may be ahead. */
-const CLOCK_SKEW_MS = 300_000;
 const ISSUED_DAYS = 90;
 /** An issued certificate is replaced long before the doctor would warn of its expiry. */
 const RENEW_AFTER_MS = 30 * 86_400_000;
 const JCEKS_MAGIC = 0xcececece;
+
+interface Validated {
+  readonly credentials: TlsCredentials;
+  readonly expiresAt: number;
+  readonly renewAt: number;
+  readonly warning: string | null;
+}
 
 /** @throws {InvalidCredentials} */
 export async function credentialsOf(
@@ -20,7 +28,7 @@ export async function credentialsOf(
   trustStore: readonly StoreFile[],
   { keyStorePassword, keyPassword = keyStorePassword, trustStorePassword, issuedNames }: TlsSources,
   nowMs: number,
-): Promise<{ readonly credentials: TlsCredentials; readonly expiresAt: number; readonly renewAt: number }> {
+): Promise<Validated> {
   const own = keyStore.length === 0 ? null : await naming(keyStore, async () => {
     const stores = await Promise.all(keyStore.map(({ bytes }) => entriesOf(bytes, keyStorePassword)));
     const keys = stores.flatMap(({ keys }) => keys);
@@ -37,12 +45,13 @@ export async function credentialsOf(
     naming([file], async () => {
       const certificates = (await entriesOf(file.bytes, trustStorePassword)).trusted.map(parsed);
       if (certificates.length === 0) throw new Error("it contains no certificate");
-      if (certificates.every((certificate) => expiryOf(certificate) < nowMs)) checkDates(certificates[0]!, nowMs);
+      if (certificates.every((certificate) => expiryOf(certificate) < nowMs)) throw new Error(dateProblem(certificates[0]!, nowMs)!);
       return certificates;
     })
   ))).flat();
   return {
     credentials: { identity: own?.identity ?? null, trusted: trusted.map(String) },
+    warning: own?.warning ?? null,
     renewAt: issuedNames === undefined ? Infinity : nowMs + RENEW_AFTER_MS,
     expiresAt: Math.min(own?.expiresAt ?? Infinity, trusted.length === 0 ? Infinity : Math.max(...trusted.map(expiryOf))),
   };
@@ -68,10 +77,17 @@ async function entriesOf(content: Uint8Array, password: string | undefined): Pro
 
 function privateKeyOf(key: Uint8Array | string): KeyObject {
   try {
-    return createPrivateKey(typeof key === "string" ? key : { key: Buffer.from(key), format: "der", type: "pkcs8" });
+    if (typeof key === "string") return createPrivateKey(key);
+    // Deno would load such a key, and then fail every handshake. The certificate names the type too, so a converted key does not help.
+    const isPss = oidOf(childrenOf(childrenOf(elementAt(key))[1]!)[0]!) === RSA_PSS;
+    if (!isPss || (!isBun && deno === undefined)) return createPrivateKey({ key: Buffer.from(key), format: "der", type: "pkcs8" });
   } catch {
     throw new Error("the private key is damaged, or its password is wrong");
   }
+  throw new Error(
+    `${runtimeName} cannot use an RSA-PSS key for TLS, and its certificate fits no other type of key. Create an RSA key with ` +
+      `"openssl req -newkey rsa:2048 -nodes -keyout new.key -out new.csr", and have your authority sign new.csr`,
+  );
 }
 
 function parsed(der: Uint8Array): X509Certificate {
@@ -84,33 +100,13 @@ function parsed(der: Uint8Array): X509Certificate {
 
 function identityOf(key: KeyObject, certificates: readonly X509Certificate[], nowMs: number) {
   if (certificates.length === 0) throw new Error("it contains a private key, but no certificate");
-  // Deno would accept a key of another certificate, and then fail every handshake.
-  const leaf = certificates.find((certificate) => certificate.checkPrivateKey(key));
-  if (leaf === undefined) throw new Error("the private key does not belong to the certificate");
-  const chain = [leaf];
-  // A store can hold several generations of an issuer. The one that is valid for the longest time is used.
-  const others = certificates.filter(({ subject, issuer }) => subject !== issuer).sort((a, b) => expiryOf(b) - expiryOf(a));
-  // The chain ends before the root certificate, which the other end must have anyway.
-  for (const { issuer } of chain) {
-    const next = others.find((other) => other.subject === issuer && !chain.includes(other));
-    if (next !== undefined) chain.push(next);
-  }
-  for (const certificate of chain) checkDates(certificate, nowMs);
+  const { chain, warning } = chainOf(key, certificates, nowMs);
   const identity = { certificate: chain.map(String).join(""), key: String(key.export({ format: "pem", type: "pkcs8" })) };
-  return { identity, expiresAt: Math.min(...chain.map(expiryOf)) };
+  return { identity, warning, expiresAt: Math.min(...chain.map(expiryOf)) };
 }
 
 /** Returns its argument. @throws {Error} if the runtime cannot use the key for TLS. */
 function usable(own: ReturnType<typeof identityOf>) {
   createSecureContext({ cert: own.identity.certificate, key: own.identity.key });
   return own;
-}
-
-const expiryOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
-
-function checkDates(certificate: X509Certificate, nowMs: number): void {
-  const [from, to] = [Date.parse(certificate.validFrom), expiryOf(certificate)];
-  if (from <= nowMs + CLOCK_SKEW_MS && nowMs <= to) return;
-  const problem = to < nowMs ? `expired at ${new Date(to).toISOString()}` : `is not valid before ${new Date(from).toISOString()}`;
-  throw new Error(`the certificate "${subjectOf(certificate.raw)}" ${problem}`);
 }

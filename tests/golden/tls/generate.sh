@@ -24,4 +24,14 @@ convert -destkeystore ec-keypass.jks -deststoretype JKS -destkeypass other-secre
 keytool -importcert -noprompt -file ca.pem -keystore trust-keytool.p12 -storetype PKCS12 -storepass secret
 keytool -importcert -noprompt -file ca.pem -keystore trust-keytool.jks -storetype JKS -storepass secret
 openssl pkcs12 -export -nokeys -in ca.pem -out trust-openssl.p12 -passout pass:secret
+# Keys in the other encryptions that Java or OpenSSL write. Scrypt is not supported.
+encrypt() { openssl pkcs8 -topk8 -provider default -provider legacy -in ec.key -passout pass:secret "$@"; }
+{
+  for scheme in SHA1-RC4-128 SHA1-RC4-40 SHA1-2DES SHA1-RC2-128 SHA1-RC2-40 MD5-DES; do echo "# PBE-$scheme"; encrypt -v1 PBE-$scheme; done
+  for hash in SHA1 SHA224 SHA384 SHA512 SHA512-224 SHA512-256; do echo "# $hash"; encrypt -v2 aes128 -v2prf hmacWith$hash; done
+  for cipher in des des3 aes192; do echo "# $cipher"; encrypt -v2 $cipher; done
+} > ec-encryptions.pem
+encrypt -scrypt > ec-scrypt.pem
+store rc4 -passout pass:secret -legacy -keypbe PBE-SHA1-RC4-128 -certpbe PBE-SHA1-RC4-40
+openssl req -x509 -newkey rsa-pss -nodes -keyout - -subj /CN=pss -days 36500 > pss.pem
 rm ./*.key ./*.crt

@@ -1,0 +1,77 @@
+/** Decides whether the certificate of the other end is trusted. Corrects the runtime where it chooses issuers by name (decision 78). */
+import { X509Certificate } from "node:crypto";
+import type { Socket as NetSocket } from "node:net";
+import { type DetailedPeerCertificate, type SecureContext, type Server, TLSSocket } from "node:tls";
+import { CHAIN_LENGTH_MAX, type Role, verifyChain, withSameNames } from "../tls/verify.ts";
+import { isVersion3 } from "../tls/subject.ts";
+import type { TlsCredentials } from "../tls/types.ts";
+import { realClock } from "./clock.ts";
+import { deno } from "./runtime.ts";
+
+export const NOT_SIGNED = "the other end's certificate is not signed by a trusted authority";
+export const VERSION_1 = "Deno cannot verify certificates of X.509 version 1. Convert one with " +
+  '"echo basicConstraints=CA:false | openssl x509 -in OLD -CA ca.crt -CAkey ca.key -preserve_dates -extfile /dev/stdin -out new.crt"';
+
+/** Returns whether the runtime must finish a handshake although it refuses the certificate. Deno tries all authorities by itself. */
+export const needsOwnCheck = ({ trusted }: TlsCredentials): boolean => deno === undefined && withSameNames(trusted).length > 0;
+
+/** Parts of the sockets and servers of Node.js that its type declarations lack. */
+type NodeSocket = {
+  readonly ssl: { onerror(error: Error): void; verifyError(): NodeJS.ErrnoException | null };
+  _releaseControl(): void;
+};
+export type NodeServer = { readonly _sharedCreds: SecureContext };
+
+/**
+ * Keeps a handshake alive after OpenSSL has tried the wrong authority. Node.js leaves that error in OpenSSL's queue, and reports it if the
+ * next message has not arrived yet. The certificate stays unauthorized, and OpenSSL never finishes a handshake that has really failed.
+ */
+export function ignoreWrongAuthority(socket: TLSSocket): void {
+  const handle = (socket as unknown as NodeSocket).ssl;
+  const { onerror } = handle;
+  handle.onerror = (error) => {
+    if (error.message.includes("SSL routines")) onerror.call(handle, error);
+  };
+  socket.prependOnceListener("secure", () => handle.onerror = onerror);
+}
+
+/** Starts a handshake as a server of Node.js does. That server reveals its socket too late for `ignoreWrongAuthority`. */
+export function acceptOnNode(server: Server, tcp: NetSocket): void {
+  const secureContext = (server as unknown as NodeServer)._sharedCreds;
+  const socket = new TLSSocket(tcp, { isServer: true, secureContext, requestCert: true, rejectUnauthorized: false });
+  const inner = socket as unknown as NodeSocket;
+  inner._releaseControl(); // Makes the socket emit its errors.
+  ignoreWrongAuthority(socket);
+  socket.on("error", (error) => server.emit("tlsClientError", error, socket)).once("secure", () => {
+    const error = inner.ssl.verifyError();
+    server.emit("secureConnection", Object.assign(socket, { authorized: error === null, authorizationError: error?.code }));
+  });
+}
+
+/**
+ * Returns true if the certificate is trusted, false if the runtime's reason to refuse it applies, and otherwise another reason. Does not
+ * check the host name.
+ * @param role of the other end, which must have sent a certificate.
+ */
+export function verdictOf(socket: TLSSocket, credentials: TlsCredentials, role: Role): boolean | string {
+  if (socket.authorized) return deno === undefined || role === "client" || verdictOnDeno(chainOf(socket), credentials);
+  return needsOwnCheck(credentials) && verifyChain(chainOf(socket), withSameNames(credentials.trusted), role, realClock.wall());
+}
+
+/** If a server sends a certificate of version 1, Deno compares only names. If that is the server's own, Deno does not check its key. */
+function verdictOnDeno(chain: readonly Uint8Array[], { trusted }: TlsCredentials): true | string {
+  if (chain.length <= CHAIN_LENGTH_MAX && chain.every(isVersion3)) return true;
+  if (!isVersion3(chain[0]!)) return VERSION_1;
+  const authorities = trusted.map((pem) => new X509Certificate(pem));
+  return verifyChain(chain, authorities, "server", realClock.wall()) || NOT_SIGNED;
+}
+
+/** Returns at most one certificate above the limit. The runtimes link them by name, and may add one from the trust store. */
+function chainOf(socket: TLSSocket): readonly Uint8Array[] {
+  const chain: DetailedPeerCertificate[] = [];
+  let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
+  for (; next?.raw !== undefined && !chain.includes(next) && chain.length <= CHAIN_LENGTH_MAX; next = next.issuerCertificate) {
+    chain.push(next);
+  }
+  return chain.map(({ raw }) => raw);
+}

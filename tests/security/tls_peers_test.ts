@@ -71,7 +71,15 @@ const jaasWith = (password: string): Settings => ({
 const JAAS = jaasWith("pw");
 const ACLS = { "authorizer.class.name": STANDARD_AUTHORIZER };
 
+const successor = new TestAuthority();
+const rotating = (issuer: TestAuthority): Settings => ({
+  ...mutualWith(issuer.issue("node")),
+  "ssl.truststore.certificates": ca.certificate + successor.certificate,
+});
+
 const PAIRS: readonly (readonly [what: string, dialer: Settings, listener: Settings, outcome: RegExp | string])[] = [
+  ["an authority and its successor with the same name", rotating(ca), rotating(successor), /^TLS$/],
+  ["a successor and its authority with the same name", rotating(successor), rotating(ca), /^TLS$/],
   ["a secret", { ...TLS, ...SECRET }, { ...TLS, ...SECRET }, /^TLS$/],
   ["mutual TLS", MUTUAL, MUTUAL, /^TLS$/],
   ["a secret and certificates without hosts", NO_HOSTS, NO_HOSTS, /^TLS$/],

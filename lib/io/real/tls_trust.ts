@@ -9,8 +9,8 @@ import { realClock } from "./clock.ts";
 import { deno } from "./runtime.ts";
 
 export const NOT_SIGNED = "the other end's certificate is not signed by a trusted authority";
-export const VERSION_1 = "Deno cannot verify certificates of X.509 version 1. Convert one with " +
-  '"echo basicConstraints=CA:false | openssl x509 -in OLD -CA ca.crt -CAkey ca.key -preserve_dates -extfile /dev/stdin -out new.crt"';
+export const VERSION_1 = "Deno cannot verify certificates of X.509 version 1. Sign the request again with " +
+  '"openssl req -x509 -in OLD.csr -CA ca.crt -CAkey ca.key -days 365 -addext basicConstraints=CA:false -out new.crt"';
 
 /** Returns whether the runtime must finish a handshake although it refuses the certificate. Deno tries all authorities by itself. */
 export const needsOwnCheck = ({ trusted }: TlsCredentials): boolean => deno === undefined && withSameNames(trusted).length > 0;

@@ -14,6 +14,8 @@ const ISSUED_DAYS = 90;
 /** An issued certificate is replaced long before the doctor would warn of its expiry. */
 const RENEW_AFTER_MS = 30 * 86_400_000;
 const JCEKS_MAGIC = 0xcececece;
+/** Types of keys that the runtime cannot use for TLS. Deno would load them, and then fail every handshake. */
+const UNUSABLE_KEYS: Readonly<Record<string, string>> = isBun || deno !== undefined ? { [RSA_PSS]: "RSA-PSS", "1.3.101.113": "Ed448" } : {};
 
 interface Validated {
   readonly credentials: TlsCredentials;
@@ -76,16 +78,16 @@ async function entriesOf(content: Uint8Array, password: string | undefined): Pro
 }
 
 function privateKeyOf(key: Uint8Array | string): KeyObject {
+  let unusable: string | undefined;
   try {
     if (typeof key === "string") return createPrivateKey(key);
-    // Deno would load such a key, and then fail every handshake. The certificate names the type too, so a converted key does not help.
-    const isPss = oidOf(childrenOf(childrenOf(elementAt(key))[1]!)[0]!) === RSA_PSS;
-    if (!isPss || (!isBun && deno === undefined)) return createPrivateKey({ key: Buffer.from(key), format: "der", type: "pkcs8" });
+    unusable = UNUSABLE_KEYS[oidOf(childrenOf(childrenOf(elementAt(key))[1]!)[0]!)];
+    if (unusable === undefined) return createPrivateKey({ key: Buffer.from(key), format: "der", type: "pkcs8" });
   } catch {
     throw new Error("the private key is damaged, or its password is wrong");
   }
   throw new Error(
-    `${runtimeName} cannot use an RSA-PSS key for TLS, and its certificate fits no other type of key. Create an RSA key with ` +
+    `${runtimeName} cannot use an ${unusable} key for TLS, and its certificate fits no other type of key. Create an RSA key with ` +
       `"openssl req -newkey rsa:2048 -nodes -keyout new.key -out new.csr", and have your authority sign new.csr`,
   );
 }

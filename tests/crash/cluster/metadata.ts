@@ -16,8 +16,8 @@ const TRY_AGAIN_MS = 50;
 const WAIT_MS = 60_000;
 
 /** Repeats `attempt` until it returns a value other than null. Errors are kept for the message after a timeout. */
-export async function eventually<T>(what: string, attempt: () => Promise<T | null>): Promise<T> {
-  const until = performance.now() + WAIT_MS;
+export async function eventually<T>(what: string, attempt: () => Promise<T | null>, waitMs = WAIT_MS): Promise<T> {
+  const until = performance.now() + waitMs;
   let problem: unknown = "not yet";
   while (performance.now() < until) {
     try {
@@ -28,7 +28,7 @@ export async function eventually<T>(what: string, attempt: () => Promise<T | nul
     }
     await Bun.sleep(TRY_AGAIN_MS);
   }
-  throw new Error(`Waited ${WAIT_MS / 1000} s for ${what}: ${problem}`);
+  throw new Error(`Waited ${waitMs / 1000} s for ${what}: ${problem}`);
 }
 
 /**

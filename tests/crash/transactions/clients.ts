@@ -34,14 +34,15 @@ export class Clients {
   }
 
   /** Starts a Java program. @param classPath includes the program. */
-  startJava(classPath: string, program: string, flags: readonly string[], onLine: (line: string) => void): Bun.Subprocess {
-    const java = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath, program];
-    return this.start(program, [...java, ...flags], onLine);
+  startJava(classPath: string, program: string, flags: readonly string[], onLine: (line: string) => void, name = program): Bun.Subprocess {
+    const java = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", `-Djava.io.tmpdir=${this.#directory}`];
+    return this.start(name, [...java, "-cp", classPath, program, ...flags], onLine);
   }
 
   /** Starts a librdkafka consumer that reads committed records. `onLine` gets `partition offset key value`. */
   async startReader(bootstrap: string, topic: string, partitions: number, onLine: (line: string) => void): Promise<void> {
-    this.start("reader", [await python("librdkafka"), join(import.meta.dir, "reader.py"), bootstrap, topic, `${partitions}`], onLine);
+    const reader = [await python("librdkafka"), join(import.meta.dir, "reader.py")];
+    this.start(`reader of ${topic}`, [...reader, bootstrap, topic, `${partitions}`], onLine);
   }
 
   expectEnd(child: Bun.Subprocess): void {

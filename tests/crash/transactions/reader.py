@@ -1,5 +1,5 @@
 """Reads the committed records of a topic with librdkafka, for as long as it runs: `reader.py BOOTSTRAP TOPIC PARTITIONS`.
-Prints `<partition> <offset> <key> <value>` for each record.
+Prints `<partition> <offset> <key> <value>` for each record. A missing key is `-`.
 """
 
 import sys
@@ -19,5 +19,5 @@ while True:
             if message.error().fatal():
                 raise RuntimeError(message.error())
             continue
-        sys.stdout.write(f"{message.partition()} {message.offset()} {message.key().decode()} {message.value().decode()}\n")
+        sys.stdout.write(f"{message.partition()} {message.offset()} {(message.key() or b'-').decode()} {message.value().decode()}\n")
     sys.stdout.flush()

@@ -48,6 +48,27 @@ const OLDEST: readonly (readonly [client: string, version: string, note: string]
   ["kafka-python", "1.4.0 (2018)", ""],
 ];
 
+/** The versions and settings of `tests/applications`. */
+const APPLICATIONS: readonly (readonly [application: string, test: string, settings: string])[] = [
+  [
+    "Kafka Connect 4.4.0 with Debezium 3.7.1",
+    "Two workers copy a PostgreSQL table: first a snapshot, then its changes. The worker with the task is killed too.",
+    "Workers: `exactly.once.source.support=enabled`. Connector: `exactly.once.support=required`. PostgreSQL: `wal_level=logical`.",
+  ],
+  [
+    "Flink 2.2.1 with its Kafka connector 5.0.0",
+    "A job copies a topic. Flink is killed too, and restores its last checkpoint with a lower parallelism.",
+    "Checkpoints, and a sink with `DeliveryGuarantee.EXACTLY_ONCE`, a transactional id prefix and `transaction.timeout.ms=900000`. " +
+    "Flink's default of one hour works only if you raise the broker's `transaction.max.timeout.ms`.",
+  ],
+  [
+    "Spring Boot 4.2.0",
+    "A listener with `group.protocol=consumer` copies a topic in transactions. It retries failed records, and then moves them to a dead-letter topic.",
+    "`spring.kafka.producer.transaction-id-prefix` and `spring.kafka.consumer.isolation-level=read_committed`. " +
+    "For dead letters, a `DefaultAfterRollbackProcessor` with `commitRecovered`.",
+  ],
+];
+
 const HEAD = `# Compatibility
 
 Barnabas implements the Kafka protocol of Apache Kafka 4.3.1.
@@ -57,6 +78,17 @@ Barnabas implements the Kafka protocol of Apache Kafka 4.3.1.
 | client | oldest version | notes |
 |---|---|---|
 ${OLDEST.map((row) => `| ${row.join(" | ")} |`).join("\n")}
+
+## Applications
+
+Each application runs on three nodes (\`tests/applications\`). While records flow, the test kills a node that leads a partition and coordinates an open
+transaction. A consumer with \`isolation.level=read_committed\` must see each record exactly once, and in order.
+
+| application | what the test does | settings for exactly once |
+|---|---|---|
+${APPLICATIONS.map((row) => `| ${row.join(" | ")} |`).join("\n")}
+
+These applications need the same settings with Apache Kafka. The nodes run with their defaults.
 
 ## Logins
 

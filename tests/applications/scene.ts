@@ -156,7 +156,7 @@ export class Scene {
 
 /** Prints the last lines of each log, without the frames of stack traces. */
 async function printLogs(directory: string): Promise<void> {
-  for (const name of new Bun.Glob("{*,?/stderr}.log").scanSync(directory)) {
+  for (const name of ["*.log", "?/stderr.log"].flatMap((pattern) => [...new Bun.Glob(pattern).scanSync(directory)])) {
     const lines = (await Bun.file(join(directory, name)).text()).split("\n").filter((line) => !line.startsWith("\t"));
     console.error(`── ${name}\n${lines.slice(-20).map((line) => line.slice(0, 400)).join("\n")}`);
   }

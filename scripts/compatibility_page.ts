@@ -88,7 +88,8 @@ transaction. A consumer with \`isolation.level=read_committed\` must see each re
 |---|---|---|
 ${APPLICATIONS.map((row) => `| ${row.join(" | ")} |`).join("\n")}
 
-These applications need the same settings with Apache Kafka. The nodes run with their defaults.
+These applications need the same settings with Apache Kafka. The nodes run with their defaults. After a restore, Flink logs that a producer "is
+already fenced" and warns of data loss. It does so with Apache Kafka too, and the test finds no record missing.
 
 ## Logins
 

@@ -1,5 +1,5 @@
 /** Three nodes and an application that writes ascending numbers in transactions, the faults that they must survive, and the readers that check them. */
-import { afterAll, test } from "bun:test";
+import { onTestFinished } from "bun:test";
 import { join } from "node:path";
 import { ask } from "../../bench/support/wire.ts";
 import { ListTransactions } from "../../lib/protocol/mod.ts";
@@ -22,29 +22,26 @@ export interface Input {
   finish(): Promise<readonly number[]>;
 }
 
-/** Registers a test with its own cluster. Skips the test if `install` fails. */
-export async function testApplication<Installed>(
-  title: string,
-  install: () => Promise<Installed>,
-  run: (scene: Scene, installed: Installed) => Promise<void>,
-): Promise<void> {
-  const installed = await python("librdkafka").then(install).catch((error: Error) => {
-    console.warn(`Skipping "${title}": ${error.message}`);
+/** Installs the readers and an application. If that fails, prints the reason and returns null. */
+export async function installOrSkip<Installed>(application: string, install: () => Promise<Installed>): Promise<Installed | null> {
+  return await python("librdkafka").then(install).catch((error: Error) => {
+    console.warn(`Skipping the test of ${application}: ${error.message}`);
     return null;
   });
-  let scene: Scene | undefined;
-  afterAll(() => scene?.stop(), 60_000);
-  test.skipIf(installed === null)(title, async () => {
-    const directory = ownFolder("barnabas-application-");
-    scene = new Scene(await BarnabasCluster.prepare({ directory }), directory);
-    try {
-      await scene.start();
-      await run(scene, installed!);
-    } catch (error) {
-      await printLogs(directory);
-      throw error;
-    }
-  }, 600_000);
+}
+
+/** Starts three nodes and calls `run`. Stops all processes when the test ends, also after a timeout. */
+export async function withScene(run: (scene: Scene) => Promise<void>): Promise<void> {
+  const directory = ownFolder("barnabas-application-");
+  const scene = new Scene(await BarnabasCluster.prepare({ directory }), directory);
+  onTestFinished(() => scene.stop());
+  try {
+    await scene.start();
+    await run(scene);
+  } catch (error) {
+    await printLogs(directory);
+    throw error;
+  }
 }
 
 export class Scene {

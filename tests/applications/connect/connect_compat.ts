@@ -1,12 +1,14 @@
 /** Two workers of Kafka Connect run Debezium, which copies the rows of a PostgreSQL table exactly once. A node is killed, then the worker with the task. */
-import { expect } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mavenDependencies, postgresql } from "../../compat/support/install.ts";
 import { eventually } from "../../crash/cluster/metadata.ts";
 import { freePorts } from "../../support/free_ports.ts";
-import { OUTPUT, type Scene, testApplication } from "../scene.ts";
+import { installOrSkip, OUTPUT, type Scene, withScene } from "../scene.ts";
 import { insertNumbers, startPostgresql } from "./postgresql.ts";
+
+setDefaultTimeout(600_000);
 
 const START_MS = 180_000;
 
@@ -42,35 +44,36 @@ const CONNECTOR = {
   "transforms.route.replacement": OUTPUT,
 };
 
-await testApplication(
-  "Kafka Connect with Debezium copies each row of PostgreSQL exactly once",
-  async () => ({ programs: await postgresql(), classPath: await mavenDependencies(import.meta.dir) }),
-  async (scene, { programs, classPath }) => {
-    const port = await startPostgresql(scene, programs);
-    // The connector finds the first rows in its snapshot, and the others in the replication stream.
-    const input = await insertNumbers(scene, port);
-    const addresses = freePorts(2).map((port) => `127.0.0.1:${port}`);
-    const workers = new Map(addresses.map((address) => [address, startWorker(scene, classPath, address)]));
-    for (const address of addresses) await eventually(`the worker ${address}`, () => request(`${address}/health`), START_MS);
-    const connector = `${addresses[0]}/connectors/numbers`;
-    const body = JSON.stringify({ ...CONNECTOR, "database.port": `${port}` });
-    await eventually("the connector", () => request(`${connector}/config`, { method: "PUT", body }), START_MS);
+const installed = await installOrSkip("Kafka Connect", async () => [await postgresql(), await mavenDependencies(import.meta.dir)] as const);
 
-    await scene.flows(input);
-    const node = await scene.killCoordinator();
-    await scene.flows(input);
+test.skipIf(installed === null)("Kafka Connect with Debezium copies each row of PostgreSQL exactly once", () => withScene(copyTable));
 
-    const { tasks } = await request(`${connector}/status`) as { tasks: { worker_id: string }[] };
-    await scene.killInTransaction(workers.get(tasks[0]!.worker_id)!);
-    await scene.flows(input);
-    await scene.cluster.start(node);
-    await scene.flows(input);
+async function copyTable(scene: Scene): Promise<void> {
+  const [programs, classPath] = installed!;
+  const port = await startPostgresql(scene, programs);
+  // The connector finds the first rows in its snapshot, and the others in the replication stream.
+  const input = await insertNumbers(scene, port);
+  const addresses = freePorts(2).map((port) => `127.0.0.1:${port}`);
+  const workers = new Map(addresses.map((address) => [address, startWorker(scene, classPath, address)]));
+  for (const address of addresses) await eventually(`the worker ${address}`, () => request(`${address}/health`), START_MS);
+  const connector = `${addresses[0]}/connectors/numbers`;
+  const body = JSON.stringify({ ...CONNECTOR, "database.port": `${port}` });
+  await eventually("the connector", () => request(`${connector}/config`, { method: "PUT", body }), START_MS);
 
-    const numbers = await input.finish();
-    await scene.hasRead(scene.output, numbers.length);
-    expect(scene.output.flat().sort((a, b) => a - b)).toEqual([...numbers]);
-  },
-);
+  await scene.flows(input);
+  const node = await scene.killCoordinator();
+  await scene.flows(input);
+
+  const { tasks } = await request(`${connector}/status`) as { tasks: { worker_id: string }[] };
+  await scene.killInTransaction(workers.get(tasks[0]!.worker_id)!);
+  await scene.flows(input);
+  await scene.cluster.start(node);
+  await scene.flows(input);
+
+  const numbers = await input.finish();
+  await scene.hasRead(scene.output, numbers.length);
+  expect(scene.output.flat().sort((a, b) => a - b)).toEqual([...numbers]);
+}
 
 function startWorker({ cluster, clients, directory }: Scene, classPath: string, address: string): Bun.Subprocess {
   const name = `worker ${address}`;

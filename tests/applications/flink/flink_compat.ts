@@ -1,12 +1,18 @@
 /** Flink copies a topic with its exactly-once sink. A node is killed, then Flink, which restores its last checkpoint with fewer tasks. */
-import { expect } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { dirname, join } from "node:path";
 import { compileJava, mavenDependencies } from "../../compat/support/install.ts";
-import { PARTITIONS, testApplication } from "../scene.ts";
+import { installOrSkip, PARTITIONS, type Scene, withScene } from "../scene.ts";
 
-await testApplication("Flink copies each record exactly once", () => mavenDependencies(import.meta.dir), async (scene, libraries) => {
+setDefaultTimeout(600_000);
+
+const libraries = await installOrSkip("Flink", () => mavenDependencies(import.meta.dir));
+
+test.skipIf(libraries === null)("Flink copies each record exactly once", () => withScene(copyTopic));
+
+async function copyTopic(scene: Scene): Promise<void> {
   const { cluster, clients, directory } = scene;
-  const classPath = await compileJava(join(import.meta.dir, "CopyJob.java"), directory, libraries);
+  const classPath = await compileJava(join(import.meta.dir, "CopyJob.java"), directory, libraries!);
   const checkpoints = join(directory, "checkpoints");
   const start = (name: string, ...flags: string[]) =>
     clients.startJava(classPath, "CopyJob", [cluster.bootstrap, checkpoints, ...flags], () => {}, name);
@@ -26,7 +32,7 @@ await testApplication("Flink copies each record exactly once", () => mavenDepend
   const numbers = await input.finish();
   await scene.hasRead(scene.output, PARTITIONS * numbers.length);
   expect(scene.output).toEqual(Array(PARTITIONS).fill(numbers));
-});
+}
 
 /** Returns the folder of the last complete checkpoint. */
 function lastCheckpoint(checkpoints: string): string {

@@ -1,5 +1,5 @@
 // Copies each partition of the topic `input` to the same partition of `output`, with one transaction for each record. After the copy is written, the listener
-// fails once for numbers that end in 13, and always for numbers that end in 37. Spring moves those to the topic `input-dlt` after two retries.
+// fails once for one number in forty, and always for another one. After two retries, Spring moves that record to the topic `input-dlt`.
 
 package copy;
 
@@ -32,8 +32,8 @@ public class CopyApplication {
   @KafkaListener(topics = "input", groupId = "copy", concurrency = "3")
   void copy(ConsumerRecord<String, String> record) {
     template.send("output", record.partition(), null, record.value()).join();
-    int ending = Integer.parseInt(record.value()) % 100;
-    if (ending == 37 || ending == 13 && failed.add(record.partition() + " " + record.value())) {
+    int remainder = Integer.parseInt(record.value()) % 40;
+    if (remainder == 37 || remainder == 13 && failed.add(record.partition() + " " + record.value())) {
       throw new IllegalStateException("Cannot copy " + record.value() + ": the test plans this failure");
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Compares Barnabas with Apache Kafka 4.3.1, using librdkafka: `bun bench/beside_kafka.ts [scenario …]`. Broker and client have one core
+ * Compares Barnabas with Apache Kafka 4.4.0, using librdkafka: `bun bench/beside_kafka.ts [scenario …]`. Broker and client have one core
  * each, and the brokers are measured in turn. Barnabas syncs every batch before it acknowledges it; Kafka runs with its defaults and does
  * not. Both are warmed up first, because memory that is used for the first time is slow on virtual machines.
  */
@@ -194,7 +194,7 @@ try {
     ratio: theirs.startMs / ours.startMs,
     target: 1,
   });
-  printTable("Barnabas (durable)                                    Apache Kafka 4.3.1 (as shipped), same client, a core each", figures);
+  printTable("Barnabas (durable)                                    Apache Kafka 4.4.0 (as shipped), same client, a core each", figures);
 } finally {
   await ours.stop();
   await theirs.stop();

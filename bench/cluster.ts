@@ -1,5 +1,5 @@
 /**
- * Compares three nodes of Barnabas with three nodes of Apache Kafka 4.3.1: `bun bench/cluster.ts [--only barnabas|kafka] [scenario …]`. The nodes and the
+ * Compares three nodes of Barnabas with three nodes of Apache Kafka 4.4.0: `bun bench/cluster.ts [--only barnabas|kafka] [scenario …]`. The nodes and the
  * client share all cores. All topics have three replicas, and producers use acks=all. Barnabas syncs every batch on all nodes before it acknowledges it;
  * Kafka runs with its defaults and does not.
  */

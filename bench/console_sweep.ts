@@ -1,5 +1,5 @@
 /**
- * Compares Barnabas with Apache Kafka 4.3.1 for the requests of a web console with 500 topics and 200 groups: `bun bench/console_sweep.ts`.
+ * Compares Barnabas with Apache Kafka 4.4.0 for the requests of a web console with 500 topics and 200 groups: `bun bench/console_sweep.ts`.
  * Requests metadata, topic settings, log directories, groups, committed offsets and end offsets, from both brokers in turn. The broker runs
  * on the first core.
  */

@@ -1,5 +1,5 @@
 /**
- * Measures groups with the consumer protocol (KIP-848) beside Apache Kafka 4.3.1: `bun bench/groups.ts [idle] [join]`. The broker has one core.
+ * Measures groups with the consumer protocol (KIP-848) beside Apache Kafka 4.4.0: `bun bench/groups.ts [idle] [join]`. The broker has one core.
  * - `idle`: memory and CPU time of 10,000 groups that have one member each, with a connection per member.
  * - `join`: a member joins a group with 100 members and 1,000 partitions. Measures how many partitions move, and how long they have no owner.
  */
@@ -191,7 +191,7 @@ try {
       ratio: read(theirs) / read(ours),
       target: null,
     });
-    printTable("10,000 groups with one member each: Barnabas, Apache Kafka 4.3.1", [
+    printTable("10,000 groups with one member each: Barnabas, Apache Kafka 4.4.0", [
       row("additional memory", "MiB", ({ mib }) => mib),
       row("CPU time per heartbeat", "us", ({ cpuMicros }) => cpuMicros),
     ]);
@@ -203,7 +203,7 @@ try {
       const [ours, theirs] = results.map((all) => median(all.map(read))) as [number, number];
       return { what, ours: ours.toFixed(0), beside: theirs.toFixed(0), ratio: theirs / ours, target: null };
     };
-    printTable("A member joins 100 others with 1,000 partitions: Barnabas, Apache Kafka 4.3.1", [
+    printTable("A member joins 100 others with 1,000 partitions: Barnabas, Apache Kafka 4.4.0", [
       row("moved partitions", ({ moved }) => moved),
       row("longest time without an owner (ms)", ({ gapMs }) => gapMs),
       row("time until the new member has all (ms)", ({ completeMs }) => completeMs),

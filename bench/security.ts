@@ -1,6 +1,6 @@
 /**
  * Measures the cost of security, using librdkafka: `bun bench/security.ts [tls|acls] [--tiny]`. Broker and client have one core each.
- * `tls` compares Barnabas with Apache Kafka 4.3.1, both with TLS 1.3 and the same cipher suite. `acls` compares Barnabas with and without ACLs.
+ * `tls` compares Barnabas with Apache Kafka 4.4.0, both with TLS 1.3 and the same cipher suite. `acls` compares Barnabas with and without ACLs.
  * `--tiny` only checks that the benchmark runs.
  */
 import { mkdtemp, rm } from "node:fs/promises";
@@ -19,7 +19,7 @@ const scenarios: Record<string, (started: Rival[], folder: string) => Promise<vo
   async tls(started, folder) {
     const { sides, trusted, suite } = await startTlsPair(started, folder);
     const load = await loadGenerator("1", trusted);
-    printTable(`Barnabas (durable) and Apache Kafka 4.3.1 (as shipped), with ${suite}`, [
+    printTable(`Barnabas (durable) and Apache Kafka 4.4.0 (as shipped), with ${suite}`, [
       ...await compare(load, sides, "1 KiB in bulk, 1 partition", BULK, 1.3),
       ...await compare(load, sides, "1 KiB in bulk, 100 partitions", WIDE, 1.3),
     ]);

@@ -1,5 +1,5 @@
 /**
- * Compares transactions with Apache Kafka 4.3.1: `bun bench/transactions.ts [scenario …]`. Broker and client have one core each, and the brokers are measured in
+ * Compares transactions with Apache Kafka 4.4.0: `bun bench/transactions.ts [scenario …]`. Broker and client have one core each, and the brokers are measured in
  * turn. Barnabas syncs all records of a transaction before it acknowledges the commit; Kafka runs with its defaults and does not.
  */
 import { mkdtemp, rm } from "node:fs/promises";
@@ -95,7 +95,7 @@ try {
       ratio: theirs.p50 / ours.p50,
       target: isRate ? null : target,
     });
-    printTable("Barnabas (durable)                                    Apache Kafka 4.3.1 (as shipped), same client, a core each", figures);
+    printTable("Barnabas (durable)                                    Apache Kafka 4.4.0 (as shipped), same client, a core each", figures);
   }
 } finally {
   for (const rival of rivals) await rival.stop();

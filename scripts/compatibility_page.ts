@@ -9,7 +9,7 @@ export type Seen = Readonly<Record<string, Readonly<Record<string, readonly numb
 
 /** Columns of the table. The differential is left out: it requests every version. */
 const CLIENTS: Readonly<Record<string, string>> = {
-  java: "Java client and tools 4.3.1, client 3.9.1",
+  java: "Java client and tools 4.4.0, client 3.9.1",
   librdkafka: "librdkafka (confluent-kafka 2.16.1)",
   kcat: "kcat",
   franz_go: "franz-go 1.22.2",
@@ -38,7 +38,7 @@ const loginRows = Object.entries(LOGINS).map(([client, tested]) => {
   return `| ${CLIENTS[client]!.replace(/, client .*/, "")} | ${cells.join(" | ")} |`;
 });
 
-/** Measured by producing 100 records and reading them in a consumer group. Older versions fail in the same way with Apache Kafka 4.3.1. */
+/** Measured by producing 100 records and reading them in a consumer group. Older versions fail in the same way with Apache Kafka 4.4.0. */
 const OLDEST: readonly (readonly [client: string, version: string, note: string])[] = [
   ["Java client", "0.11.0 (2017)", ""],
   ["librdkafka, confluent-kafka for Python, Go and .NET", "1.8.2 (2021)", "Producers work from 1.0.0 on."],
@@ -50,7 +50,7 @@ const OLDEST: readonly (readonly [client: string, version: string, note: string]
 
 const HEAD = `# Compatibility
 
-Barnabas implements the Kafka protocol of Apache Kafka 4.3.1.
+Barnabas implements the Kafka protocol of Apache Kafka 4.4.0.
 
 ## Oldest client versions that work
 
@@ -72,12 +72,12 @@ tests. The Java client also logs in again on open connections (KIP-368), and is 
 
 ## APIs and versions
 
-The broker supports the same versions of the APIs below as Apache Kafka 4.3.1. Its ApiVersions response lists exactly these APIs. A number in the
+The broker supports the same versions of the APIs below as Apache Kafka 4.4.0. Its ApiVersions response lists exactly these APIs. A number in the
 column of a client is a version that the client requested in its compatibility tests (\`bun tests/compat/run.ts\`). They cover producing and
 consuming with all compression types, transactions, consumer groups, administration and errors. An empty cell means that the client did not use
 the API.
 
-The tests also run franz-go's own test suite, and compare the replies of Apache Kafka 4.3.1 and Barnabas field by field.
+The tests also run franz-go's own test suite, and compare the replies of Apache Kafka 4.4.0 and Barnabas field by field.
 [Decision 14](decisions/14_answers_unlike_kafkas.md) lists the deliberate differences, and [limits](limits.md) the missing features.
 `;
 

@@ -35,7 +35,7 @@ unknown names from other sources as ignored. It refuses those that look as if th
 
 const KAFKA_HEAD = `## Unsupported settings of Apache Kafka
 
-A properties file or an environment for Apache Kafka 4.3.1 works unchanged. The broker logs every ignored setting with the reason. If the last column says
+A properties file or an environment for Apache Kafka 4.4.0 works unchanged. The broker logs every ignored setting with the reason. If the last column says
 *checked*, the broker refuses to start with a value that it cannot follow.
 `;
 
@@ -61,9 +61,9 @@ function table(rows: readonly Explanation[]): string {
   return `| name | default | accepted | live | description |\n|---|---|---|---|---|\n${rows.map(row).join("\n")}\n`;
 }
 
-/** Lists the unsupported settings: the names in Kafka 4.3.1, or the pattern for names of older versions and other programs. */
+/** Lists the unsupported settings: the names in Kafka 4.4.0, or the pattern for names of older versions and other programs. */
 function unsupportedTable(ours: ReadonlySet<string>): string {
-  const golden = readFileSync(new URL("../tests/golden/config/kafka-4.3.1-broker-configs.tsv", import.meta.url), "utf8");
+  const golden = readFileSync(new URL("../tests/golden/config/kafka-4.4.0-broker-configs.tsv", import.meta.url), "utf8");
   const theirs = golden.split("\n").slice(1).map((line) => line.split("\t")[0]!).filter((name) => name !== "" && !ours.has(name));
   const byRule = Map.groupBy(theirs, (name) => unsupportedRule(name));
   const rules = unsupportedSettings.map((rule) => ({ rule, names: (byRule.get(rule) ?? []).map(code) }));

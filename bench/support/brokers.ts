@@ -1,4 +1,4 @@
-/** Starts the brokers to compare, each on the first core: Barnabas with its defaults (durable) and Apache Kafka 4.3.1 with its defaults. */
+/** Starts the brokers to compare, each on the first core: Barnabas with its defaults (durable) and Apache Kafka 4.4.0 with its defaults. */
 import { mkdtemp, open, rm } from "node:fs/promises";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Three nodes of Apache Kafka 4.3.1 that can be killed and frozen, like those of `BarnabasCluster`. */
+/** Three nodes of Apache Kafka 4.4.0 that can be killed and frozen, like those of `BarnabasCluster`. */
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { type Cluster, NODES } from "../../tests/crash/cluster/nodes.ts";

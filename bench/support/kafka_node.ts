@@ -1,4 +1,4 @@
-/** Prepares nodes of Apache Kafka 4.3.1, with its default settings except for the number of replicas of internal topics. */
+/** Prepares nodes of Apache Kafka 4.4.0, with its default settings except for the number of replicas of internal topics. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { javaTools } from "../../tests/compat/support/install.ts";

@@ -2,7 +2,7 @@
  * Declares the broker settings, grouped as in the reference page. The property `own` marks settings that Apache Kafka does not have. The
  * property `kafka` describes how a setting differs from Kafka's.
  */
-import { INT64_MAX } from "../protocol/mod.ts";
+import { INT64_MAX, RECORD_BYTES_MAX } from "../protocol/mod.ts";
 import { balanceSettings } from "./balance_settings.ts";
 import { double, durationMs, flag, int, limit, list, long, positive, short, text, type Values } from "./declare.ts";
 import {
@@ -292,6 +292,10 @@ const logs = [
   durationMs("log.segment.delete.delay.ms", 60_000, "Default of file.delete.delay.ms", live),
   int("log.index.interval.bytes", 4096, "Default of index.interval.bytes", { min: 0, ...live }),
   durationMs("log.cleaner.max.compaction.lag.ms", INT64_MAX, "Default of max.compaction.lag.ms", { min: 1, ...live }),
+  positive("max.decompressed.message.bytes", RECORD_BYTES_MAX, "Largest record in a compressed batch, for topics without their own value", {
+    max: RECORD_BYTES_MAX,
+    ...live,
+  }),
   int("message.max.bytes", 1_048_588, "Default of max.message.bytes", { min: 0, ...live }),
   durationMs("log.message.timestamp.after.max.ms", HOUR, "Default of message.timestamp.after.max.ms", live),
   durationMs("log.message.timestamp.before.max.ms", INT64_MAX, "Default of message.timestamp.before.max.ms", live),
@@ -323,6 +327,8 @@ const logs = [
   long("log.local.retention.bytes", -2, "Default of local.retention.bytes", { ...NO_REMOTE_STORAGE, min: -2, ...live }),
   long("log.local.retention.ms", -2, "Default of local.retention.ms", { ...NO_REMOTE_STORAGE, min: -2, ...live }),
   flag("log.preallocate", false, "Default of preallocate", { ...GROWING_FILES, ...live }),
+  limit("log.remote.copy.lag.bytes", -1, "Default of remote.copy.lag.bytes", { ...NO_REMOTE_STORAGE, ...live }),
+  limit("log.remote.copy.lag.ms", 0, "Default of remote.copy.lag.ms", { ...NO_REMOTE_STORAGE, ...live }),
   long("log.roll.jitter.ms", 0, "Default of segment.jitter.ms", { ...NO_JITTER, ...live }),
   int("log.roll.jitter.hours", 0, "Default of segment.jitter.ms in hours, if log.roll.jitter.ms is not set", { ...NO_JITTER, min: 0 }),
   flag("unclean.leader.election.enable", false, "Default of unclean.leader.election.enable", { ...CLEAN_ELECTION, ...live }),

@@ -1,9 +1,10 @@
 /**
- * Settings of groups and of client metrics, as in Apache Kafka 4.3.1. Only the consumer group settings have an effect: Barnabas does not
+ * Settings of groups and of client metrics, as in Apache Kafka 4.4.0. Only the consumer group settings have an effect: Barnabas does not
  * support share groups, streams groups or client metrics. See docs/decisions/13_groups_and_features.md.
  * Sources: KIP-848, KIP-932, KIP-1071, KIP-714.
  */
 import { flag, int, list, text } from "./declare.ts";
+import { NO_SHARE_GROUPS } from "./no_effect.ts";
 import type { Synonym } from "./setting.ts";
 
 /** Declares that a consumer group setting takes its default from the broker setting `brokerName`. */
@@ -18,7 +19,7 @@ const withoutEffect = (noEffect: string) => (brokerName?: string) => ({
   noEffect,
   ...(brokerName === undefined ? { synonyms: [] } : consumer(brokerName)),
 });
-const share = withoutEffect("share groups are not supported (KIP-932)");
+const share = withoutEffect(NO_SHARE_GROUPS.noEffect);
 const streams = withoutEffect("streams groups are not supported (KIP-1071)");
 const clientMetrics = withoutEffect("the broker does not collect metrics from clients (KIP-714)")();
 
@@ -38,6 +39,11 @@ export const groupSettings = [
   int("consumer.session.timeout.ms", 45_000, "Time without heartbeats after which a consumer group removes a member", {
     min: 1,
     ...consumer("group.consumer.session.timeout.ms"),
+  }),
+  flag("errors.deadletterqueue.copy.record.enable", false, "Whether a share group copies whole records to its dead-letter topic", share()),
+  text("errors.deadletterqueue.topic.name", "", "Topic for the records that a share group cannot deliver", {
+    form: { accepted: "a name that does not start with two underscores", matches: /^(?!__)/ },
+    ...share(),
   }),
   int("share.assignment.interval.ms", 1_000, "Shortest time between two assignments of a share group", {
     ...ASSIGNMENT_INTERVAL,
@@ -79,6 +85,10 @@ export const groupSettings = [
     ...ASSIGNMENT_INTERVAL,
     ...streams("group.streams.assignment.interval.ms"),
   }),
+  text("streams.assignor.name", "sticky", "Assignor of the tasks of a streams group", {
+    oneOf: ["sticky"],
+    ...streams("group.streams.assignors"),
+  }),
   int("streams.heartbeat.interval.ms", 5_000, "Heartbeat interval of the members of a streams group", {
     ...HEARTBEAT_INTERVAL,
     ...streams("group.streams.heartbeat.interval.ms"),
@@ -92,6 +102,12 @@ export const groupSettings = [
     max: 2,
     ...streams("group.streams.num.standby.replicas"),
   }),
+  list(
+    "streams.rack.aware.assignment.tags",
+    [],
+    "Client tags by which a streams group spreads its standby replicas",
+    streams("group.streams.rack.aware.assignment.tags"),
+  ),
   int("streams.session.timeout.ms", 45_000, "Time without heartbeats after which a streams group removes a member", {
     ...SESSION_TIMEOUT,
     ...streams("group.streams.session.timeout.ms"),

@@ -114,7 +114,7 @@ export class NodeSettings {
     };
     look(this.#dynamic, "dynamic-broker");
     look(this.#dynamicDefault, "dynamic-default-broker");
-    // DescribeConfigs always reports a cluster-wide override for this setting, even if none was set. This matches Apache Kafka 4.3.1,
+    // DescribeConfigs always reports a cluster-wide override for this setting, even if none was set. This matches Apache Kafka 4.4.0,
     // which creates such an override in every new cluster (KIP-966).
     if (name === MIN_IN_SYNC_CONFIG && !this.#dynamicDefault.has(name)) {
       found.push({ name, value: this.#given.get(name) ?? formatValue(setting!.default), source: "dynamic-default-broker" });

@@ -42,6 +42,7 @@ export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broke
     },
     batch: {
       maxMessageBytes: own("max.message.bytes", broker.messageMaxBytes),
+      maxDecompressedBytes: own("max.decompressed.message.bytes", broker.maxDecompressedMessageBytes),
       timestampType: own<string>("message.timestamp.type", broker.logMessageTimestampType) as BatchRules["timestampType"],
       timestampBeforeMaxMs: own("message.timestamp.before.max.ms", broker.logMessageTimestampBeforeMaxMs),
       timestampAfterMaxMs: own("message.timestamp.after.max.ms", broker.logMessageTimestampAfterMaxMs),

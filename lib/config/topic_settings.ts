@@ -1,8 +1,8 @@
 /**
- * Topic settings with the names, types, defaults and bounds of Apache Kafka 4.3.1. If a topic does not override a setting, the value comes
+ * Topic settings with the names, types, defaults and bounds of Apache Kafka 4.4.0. If a topic does not override a setting, the value comes
  * from the broker settings listed in `synonyms`.
  */
-import { INT64_MAX } from "../protocol/mod.ts";
+import { INT64_MAX, RECORD_BYTES_MAX } from "../protocol/mod.ts";
 import { double, durationMs, flag, int, limit, list, long, positive, text, type Values } from "./declare.ts";
 import {
   CLEAN_ELECTION,
@@ -12,6 +12,7 @@ import {
   LZ4_LEVEL,
   NO_JITTER,
   NO_REMOTE_STORAGE,
+  NO_SHARE_GROUPS,
   SYNCED,
   ZSTD_LEVEL,
 } from "./no_effect.ts";
@@ -69,6 +70,7 @@ export const topicSettings = [
   durationMs("delete.retention.ms", 86_400_000, "Minimum time for which a tombstone stays readable after the first compaction", {
     synonyms: broker("log.cleaner.delete.retention.ms"),
   }),
+  flag("errors.deadletterqueue.group.enable", false, "Whether share groups may use the topic for dead letters", NO_SHARE_GROUPS),
   durationMs("file.delete.delay.ms", 60_000, "How long the files of a deleted segment stay on disk", {
     synonyms: broker("log.segment.delete.delay.ms"),
   }),
@@ -108,6 +110,16 @@ export const topicSettings = [
     min: 1,
     synonyms: broker("log.cleaner.max.compaction.lag.ms"),
   }),
+  positive(
+    "max.decompressed.message.bytes",
+    RECORD_BYTES_MAX,
+    "Largest record that is accepted in a compressed batch, in decompressed size. With a value below the default, the broker decompresses each batch",
+    {
+      max: RECORD_BYTES_MAX,
+      synonyms: broker("max.decompressed.message.bytes"),
+      kafka: "also fails the compaction of stored records that are larger, and searches for their timestamps",
+    },
+  ),
   int("max.message.bytes", 1_048_588, "Largest batch that is accepted, in compressed size", {
     min: 0,
     synonyms: broker("message.max.bytes"),
@@ -141,6 +153,14 @@ export const topicSettings = [
   flag("preallocate", false, "Whether a new segment file gets its full size at once", {
     ...GROWING_FILES,
     synonyms: broker("log.preallocate"),
+  }),
+  limit("remote.copy.lag.bytes", -1, "Amount of newer data after which a segment is copied to remote storage", {
+    ...NO_REMOTE_STORAGE,
+    synonyms: broker("log.remote.copy.lag.bytes"),
+  }),
+  limit("remote.copy.lag.ms", 0, "Age at which a segment is copied to remote storage", {
+    ...NO_REMOTE_STORAGE,
+    synonyms: broker("log.remote.copy.lag.ms"),
   }),
   flag("remote.log.copy.disable", false, "Whether segments are no longer copied to remote storage", NO_REMOTE_STORAGE),
   flag("remote.log.delete.on.disable", false, "Whether remote segments are deleted when remote storage is disabled", NO_REMOTE_STORAGE),

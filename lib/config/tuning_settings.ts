@@ -41,6 +41,8 @@ export const tuningSettings = [
   int("share.coordinator.cached.buffer.max.bytes", 1_048_588, "Write buffer of the share coordinator", { ...GROUPS, min: 524_288 }),
   int("group.share.assignment.interval.ms", 1_000, "Time between two assignments of a share group", { ...GROUPS, min: 0 }),
   int("group.streams.assignment.interval.ms", 1_000, "Time between two assignments of a streams group", { ...GROUPS, min: 0 }),
+  flag("errors.deadletterqueue.auto.create.topics.enable", false, "Whether the dead-letter topics of share groups are created", GROUPS),
+  text("errors.deadletterqueue.topic.name.prefix", "dlq.", "Required start of the names of dead-letter topics", GROUPS),
   flag("follower.fetch.last.tiered.offset.enable", false, "Whether new followers skip remote records", REMOTE),
   positive("remote.fetch.max.wait.ms", 500, "Timeout of a remote fetch", REMOTE),
   long("remote.list.offsets.request.timeout.ms", 30_000, "Timeout of a remote offset search", REMOTE_LIMIT),

@@ -1,5 +1,5 @@
 /**
- * Settings of Apache Kafka 4.3.1 that Barnabas does not support, with the reason. Most are ignored. If ignoring a value would be dangerous,
+ * Settings of Apache Kafka 4.4.0 that Barnabas does not support, with the reason. Most are ignored. If ignoring a value would be dangerous,
  * as with security settings, the broker refuses to start.
  */
 import { isMisspelled } from "./names.ts";
@@ -103,6 +103,12 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
       refused(name, "…", 'declare users in "sasl.jaas.config" instead, and give the nodes of a cluster a "cluster.secret"'),
   },
   { names: /^sasl\.kerberos\./, group: "security", why: "Barnabas has no Kerberos" },
+  {
+    names: /^sasl\.oauthbearer\.allow\.unverified\./,
+    group: "security",
+    why: "the issuer and the audience of a token are always verified: set sasl.oauthbearer.expected.issuer and .audience",
+    judge: (value) => off(value) ? met : ignored,
+  },
   {
     names: /^sasl\.oauthbearer\.(?:jwks\.|scope\.claim\.)/,
     group: "security",

@@ -1,5 +1,5 @@
 /**
- * All error codes of Apache Kafka 4.3.1. Each has an explanation for users and a flag for whether clients may retry.
+ * All error codes of Apache Kafka 4.4.0. Each has an explanation for users and a flag for whether clients may retry.
  * `broker/error_mapping.ts` maps internal errors to these codes.
  */
 
@@ -143,6 +143,9 @@ const TABLE = {
   STREAMS_INVALID_TOPOLOGY_EPOCH: [131, FATAL, "The streams topology epoch is not valid"],
   STREAMS_TOPOLOGY_FENCED: [132, FATAL, "The streams topology is out of date"],
   SHARE_SESSION_LIMIT_REACHED: [133, RETRY, "The broker has reached its maximum number of share sessions"],
+  GROUP_DELETION_FAILED: [134, FATAL, "The broker could not delete the group"],
+  STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED: [135, FATAL, "The broker could not store the description of the topology"],
+  CONTROLLER_ID_NOT_REGISTERED: [136, FATAL, "No controller has this id"],
 } as const satisfies Record<string, readonly [code: number, retriable: boolean, text: string]>;
 
 /** Kafka's name of an error. Only encoded messages use the numeric code. */

@@ -58,7 +58,7 @@ test("groupLag() reports the other groups if a partition of the offsets topic ca
   const orders = topicImage("orders", 1, 1);
   const node = new TestNode([topicImage(OFFSETS_TOPIC, 900, PARTITIONS), orders]);
   const topics = [{ topic: "orders", topicId: orders.topicId, partitions: [{ partition: 0, offset: 0, leaderEpoch: 0, metadata: "" }] }];
-  const commit = { memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+  const commit = { memberId: "", instanceId: null, generation: -1, knowsEpochErrors: true, retentionMs: -1, topics };
   for (const groupId of ["a", "b"]) void node.groups.commit({ ...commit, groupId }, node.deadline());
   await node.settle();
   node.logOf("a").batches[0]!.bytes.fill(0xff, 61);
@@ -77,7 +77,7 @@ test("withLag() adds the ends of the partitions to committed offsets", async () 
     topicId: ZERO_UUID,
     partitions: [{ partition: 0, offset, leaderEpoch: 0, metadata: "" }],
   }));
-  const commit = { groupId: "g", memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+  const commit = { groupId: "g", memberId: "", instanceId: null, generation: -1, knowsEpochErrors: true, retentionMs: -1, topics };
   await Promise.all([node.groups.commit(commit, node.deadline()), node.settle()]);
   const services = servicesOf({ io: node.io, controller: node.controller, groups: node.groups, partitions: node.replicaSet });
   const call = { caller: NODE_CALLER, deadline: node.deadline() };

@@ -675,13 +675,13 @@ describe("ApiVersions", () => {
     await broker.time.settle();
     return Array.from(join(socket.written));
   };
-  const LISTED = [0, 0, 0, 2, 0, 18, 0, 0, 0, 4, 0x03, 0x84, 0, 1, 0, 2];
+  const LISTED = [0, 0, 0, 2, 0, 18, 0, 0, 0, 5, 0x03, 0x84, 0, 1, 0, 2];
 
   test("lists all handlers in the order of their API keys", async () => {
     expect(await ask([0, 18, 0, 0, 0, 0, 0, 7, 0xff, 0xff])).toEqual([0, 0, 0, 22, 0, 0, 0, 7, 0, 0, ...LISTED]);
   });
 
-  test.each([[5], [99], [0x7fff], [-1]])(
+  test.each([[6], [99], [0x7fff], [-1]])(
     "responds to version %d in version 0, with UNSUPPORTED_VERSION and the whole list",
     async (version) => {
       const header = [0, 18, (version >> 8) & 0xff, version & 0xff, 0, 0, 0, 7];

@@ -34,7 +34,7 @@ test("a connection repeats ApiVersions in the version that an older broker suppo
   using broker = await ScriptedBroker.start(script);
   await using cluster = open(broker);
   expect(await cluster.clusterId(soon())).toBe("scripted");
-  expect(broker.of(ApiVersions).map(({ version }) => version)).toEqual([4, 3]);
+  expect(broker.of(ApiVersions).map(({ version }) => version)).toEqual([5, 3]);
 });
 
 test("a connection repeats ApiVersions in version 0 if the broker lists no versions", async () => {
@@ -45,7 +45,7 @@ test("a connection repeats ApiVersions in version 0 if the broker lists no versi
   using broker = await ScriptedBroker.start(script);
   await using cluster = open(broker);
   expect(await cluster.clusterId(soon())).toBe("scripted");
-  expect(broker.of(ApiVersions).map(({ version }) => version)).toEqual([4, 0]);
+  expect(broker.of(ApiVersions).map(({ version }) => version)).toEqual([5, 0]);
 });
 
 test("a connection fails without a retry if the broker rejects every version of ApiVersions", async () => {

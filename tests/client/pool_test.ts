@@ -107,7 +107,7 @@ test("cluster.versionOf() returns the newest common version, and call() fails if
   await using broker = await Broker.start({ storage: "memory" });
   await using cluster = openCluster(io, { bootstrapServers: broker.bootstrapServers });
   expect(await cluster.versionOf("any", Fetch, soon())).toBe(Fetch.maxVersion);
-  expect(await cluster.versionOf("any", ApiVersions, soon())).toBe(4);
+  expect(await cluster.versionOf("any", ApiVersions, soon())).toBe(5);
   const call = cluster.call("any", CreateTopics, { topics: [], timeoutMs: 1 }, { deadline: soon(), minVersion: 99 });
   await expect(call).rejects.toMatchObject({ error: "UNSUPPORTED_VERSION", retriable: false });
 });

@@ -166,7 +166,12 @@ test("version 1: partitions and groups are added first, and an abort raises the 
     "TxnOffsetCommit v4",
     "EndTxn v4 epoch 1 commit",
   ]);
-  expect(broker.of(TxnOffsetCommit)[0]!.request).toMatchObject({ groupId: "billing", memberId: "m", generationId: 3, producerEpoch: 1 });
+  expect(broker.of(TxnOffsetCommit)[0]!.request).toMatchObject({
+    groupId: "billing",
+    memberId: "m",
+    generationIdOrMemberEpoch: 3,
+    producerEpoch: 1,
+  });
 });
 
 test("an empty transaction sends nothing", async () => {
@@ -382,7 +387,7 @@ test("offsets are committed with the new generation after a rebalance, unless a 
   } as unknown as ConsumerApi;
   const commit = () => producer.transaction((transaction) => transaction.commitOffsets(consumer));
   await commit();
-  expect(broker.of(TxnOffsetCommit).map(({ request }) => request.generationId)).toEqual([1, 2, 3]);
+  expect(broker.of(TxnOffsetCommit).map(({ request }) => request.generationIdOrMemberEpoch)).toEqual([1, 2, 3]);
   answers.push("REBALANCE_IN_PROGRESS");
   assignment.pop();
   expect(await failure(commit())).toMatchObject({ error: "REBALANCE_IN_PROGRESS", retriable: false });

@@ -29,7 +29,7 @@ describe("declared settings", () => {
     });
   }
   test("have Apache Kafka's names, defaults, types and synonyms", () => {
-    const file = join(import.meta.dir, "../golden/config/kafka-4.3.1-topic-configs.tsv");
+    const file = join(import.meta.dir, "../golden/config/kafka-4.4.0-topic-configs.tsv");
     const golden = readFileSync(file, "utf8").trimEnd().split("\n").slice(1).map((line) => line.split("\t"));
     const ours = describeConfigs("topic", none, new NodeSettings());
     expect(ours.map((row) => [row.name, row.value, row.type.toUpperCase()])).toEqual(golden.map((row) => row.slice(0, 3)));
@@ -42,8 +42,8 @@ describe("declared settings", () => {
   });
 });
 
-describe("broker settings beside those of Apache Kafka 4.3.1", () => {
-  const file = join(import.meta.dir, "../golden/config/kafka-4.3.1-broker-configs.tsv");
+describe("broker settings beside those of Apache Kafka 4.4.0", () => {
+  const file = join(import.meta.dir, "../golden/config/kafka-4.4.0-broker-configs.tsv");
   const golden = readFileSync(file, "utf8").trimEnd().split("\n").slice(1).map((line) => line.split("\t") as [string, string, string]);
   const kafka = new Map(golden.map(([name, value, type]) => [name, { value, type }]));
   /** Kafka's authorizer reads these settings itself, so DescribeConfigs does not list them. */

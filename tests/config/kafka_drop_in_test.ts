@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { checkConfig, loadSettings, NodeSettings, parseCluster, parseListeners, type SettingTexts } from "../../lib/config/mod.ts";
 
-/** The `server.properties` file that Apache Kafka 4.3.1 contains for a combined broker and controller. */
+/** The `server.properties` file that Apache Kafka 4.4.0 contains for a combined broker and controller. */
 const SERVER_PROPERTIES = `
 process.roles=broker,controller
 node.id=1

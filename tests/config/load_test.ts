@@ -130,7 +130,7 @@ describe("loadSettings()", () => {
       BARNABAS_SERVICE_HOST: "10.0.0.1",
       BARNABAS_SERVICE_PORT_KAFKA: "9092",
       KAFKA_UI_PORT_8080_TCP_ADDR: "10.0.0.2",
-      KAFKA_VERSION: "4.3.1",
+      KAFKA_VERSION: "4.4.0",
     };
     expect(loadSettings({ env })).toMatchObject({ given: new Map(), ignored: [], warnings: [], errors: [] });
   });

@@ -11,7 +11,7 @@ const ORDERS = topicImage("orders", 1, 3);
 function committing(groupId: string, offset: number, topicId: Uuid = ORDERS.topicId, topic = "orders") {
   const partitions = [{ partition: 0, offset, leaderEpoch: 3, metadata: "note" }];
   const topics = [{ topic, topicId, partitions }];
-  return { groupId, memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+  return { groupId, memberId: "", instanceId: null, generation: -1, knowsEpochErrors: true, retentionMs: -1, topics };
 }
 
 /** Returns the result of a settled promise, or "waits". */

@@ -15,7 +15,7 @@ const GROUP_IDS = Array.from({ length: 32 }, (_, index) => `group-${index}`);
 function commit(node: TestNode, groupId: string, offset: number, count: number, topicId = ORDERS.topicId) {
   const partitions = Array.from({ length: count }, (_, partition) => ({ partition, offset, leaderEpoch: 0, metadata: "" }));
   const topics = [{ topic: "orders", topicId, partitions }];
-  const request = { groupId, memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+  const request = { groupId, memberId: "", instanceId: null, generation: -1, knowsEpochErrors: true, retentionMs: -1, topics };
   return node.groups.commit(request, node.deadline());
 }
 

@@ -65,7 +65,7 @@ test("Groups on the real storage keeps all groups and acknowledged offsets after
   const commit = (offset: number) => {
     const partitions = [{ partition: 0, offset, leaderEpoch: 0, metadata: "" }];
     return groups.commit(
-      { ...me, knowsGroupIdNotFound: true, retentionMs: -1, topics: [{ topic: "orders", topicId, partitions }] },
+      { ...me, knowsEpochErrors: true, retentionMs: -1, topics: [{ topic: "orders", topicId, partitions }] },
       soon(),
     );
   };

@@ -25,7 +25,7 @@ test("Groups does not store a new owner of a partition if the log has refused th
 
   // While a commit waits for the disk, the session of "a" expires, and the write queue has no room for its removal.
   const topics = [{ topic: "orders", topicId: ORDERS.topicId, partitions: [{ partition: 0, offset: 1, leaderEpoch: 0, metadata: "" }] }];
-  const commit = { groupId: "h", memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+  const commit = { groupId: "h", memberId: "", instanceId: null, generation: -1, knowsEpochErrors: true, retentionMs: -1, topics };
   void node.groups.commit(commit, node.deadline());
   node.logOf("g").appendError = new Overloaded("commit queue", 1);
   node.time.advance(15_100);

@@ -13,7 +13,7 @@ const OFFSETS = topicImage(OFFSETS_TOPIC, 900, PARTITIONS);
 const ORDERS = topicImage("orders", 1, 1);
 const BOTH = [1, 2].map(nodeId);
 const topics = [{ topic: "orders", topicId: ORDERS.topicId, partitions: [{ partition: 0, offset: 1, leaderEpoch: 0, metadata: "" }] }];
-const COMMIT = { memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+const COMMIT = { memberId: "", instanceId: null, generation: -1, knowsEpochErrors: true, retentionMs: -1, topics };
 
 /** Returns a node with one group in each partition of `__consumer_offsets`. */
 async function nodeWithGroups(): Promise<TestNode> {

@@ -8,7 +8,7 @@ const ORDERS = topicImage("orders", 1, 1);
 
 function commit(node: TestNode, offset: number) {
   const topics = [{ topic: "orders", topicId: ORDERS.topicId, partitions: [{ partition: 0, offset, leaderEpoch: 0, metadata: "" }] }];
-  const request = { groupId: "g", memberId: "", instanceId: null, generation: -1, knowsGroupIdNotFound: true, retentionMs: -1, topics };
+  const request = { groupId: "g", memberId: "", instanceId: null, generation: -1, knowsEpochErrors: true, retentionMs: -1, topics };
   return node.groups.commit(request, node.deadline(10_000));
 }
 

@@ -1,7 +1,8 @@
-/** Tests the APIs whose answers depend on other nodes, by asking each node of a cluster. Expected errors are those of Apache Kafka 4.3.1. */
+/** Tests the APIs whose answers depend on other nodes, by asking each node of a cluster. Expected errors are those of Apache Kafka 4.4.0. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   type Api,
+  ApiVersions,
   CreateTopics,
   DeleteRecords,
   DescribeCluster,
@@ -9,6 +10,7 @@ import {
   DescribeQuorum,
   DescribeTopicPartitions,
   ElectLeaders,
+  encodeBatch,
   errorName,
   Fetch,
   FindCoordinator,
@@ -206,4 +208,27 @@ test("a node that stops answers all requests without errors while others take ov
   const partitions = [{ partitionIndex: 0, timestamp: -1 }];
   const listed = await ask(1, ListOffsets, { replicaId: -1, isolationLevel: 0, topics: [{ name: "moving", partitions }] });
   expect(listed.topics[0]!.partitions[0]!.offset).toBeWithin(count, count + 2);
+});
+
+test("ApiVersions asks a client to bootstrap again if it expects another node or cluster", async () => {
+  const own = cluster.node(2).controller.image.clusterId;
+  const errorOf = async (clusterId: string | null, nodeId: number) =>
+    errorName((await ask(2, ApiVersions, { clientSoftwareName: "test", clientSoftwareVersion: "1", clusterId, nodeId })).errorCode);
+  expect([await errorOf(own, 2), await errorOf(null, -1)]).toEqual(["NONE", "NONE"]);
+  expect([await errorOf(own, 1), await errorOf("other", 2)]).toEqual(["REBOOTSTRAP_REQUIRED", "REBOOTSTRAP_REQUIRED"]);
+  expect([await errorOf(own, -1), await errorOf(null, 2)]).toEqual(["INVALID_REQUEST", "INVALID_REQUEST"]);
+});
+
+test("a topic refuses a compressed record above its max.decompressed.message.bytes", async () => {
+  const topics = [{ ...topicOf("limited", [1]), configs: [{ name: "max.decompressed.message.bytes", value: "1000" }] }];
+  const { topicId } = (await ask(1, CreateTopics, { topics, timeoutMs: 10_000 })).topics[0]!;
+  for (const [size, error] of [[900, "NONE"], [1_000, "INVALID_RECORD"]] as const) {
+    const records = encodeBatch({ compression: "gzip", records: [{ key: null, value: new Uint8Array(size), timestamp: 1 }] });
+    const { responses } = await ask(1, Produce, {
+      acks: -1,
+      timeoutMs: 10_000,
+      topicData: [{ name: "", topicId, partitionData: [{ index: 0, records }] }],
+    });
+    expect(errorName(responses[0]!.partitionResponses[0]!.errorCode)).toBe(error);
+  }
 });

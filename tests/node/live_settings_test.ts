@@ -327,7 +327,7 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
       memberId: "",
       instanceId: null,
       generation: -1,
-      knowsGroupIdNotFound: true,
+      knowsEpochErrors: true,
       retentionMs: -1,
       topics: [{ topic: "orders", topicId: controller.image.topics.get("orders")!.topicId, partitions }],
     }, deadline);

@@ -3,7 +3,7 @@ import { errorCode, errorName, KAFKA_ERRORS, kafkaError, type KafkaErrorName } f
 import { goldenErrors } from "./messages/golden_bytes.ts";
 
 describe("KAFKA_ERRORS", () => {
-  test("has the same names, codes and retriable flags as Kafka 4.3.1, in the same order", () => {
+  test("has the same names, codes and retriable flags as Kafka 4.4.0, in the same order", () => {
     expect(KAFKA_ERRORS.map(({ name, code, retriable }) => ({ name, code, retriable }))).toEqual(
       goldenErrors() as { name: KafkaErrorName; code: number; retriable: boolean }[],
     );
@@ -18,6 +18,6 @@ describe("KAFKA_ERRORS", () => {
   });
 
   test("errorName() returns UNKNOWN_SERVER_ERROR for an unknown code", () => {
-    for (const code of [-2, 134, 32767, -32768]) expect(errorName(code)).toBe("UNKNOWN_SERVER_ERROR");
+    for (const code of [-2, 137, 32767, -32768]) expect(errorName(code)).toBe("UNKNOWN_SERVER_ERROR");
   });
 });

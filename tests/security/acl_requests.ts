@@ -102,7 +102,7 @@ function transactionRows(topics: Topics): readonly Row[] {
     ["AddPartitionsToTxn", "one topic", adding(["ok-topic"])],
     ["AddPartitionsToTxn", "two topics", adding(["ok-topic", "other-topic"])],
     ["AddOffsetsToTxn", "group", { ...PRODUCER, groupId: "ok-group" }],
-    ["TxnOffsetCommit", "topics", { ...PRODUCER, groupId: "ok-group", topics: topics({ partitions: [{}] }) }],
+    ["TxnOffsetCommit", "topics", { ...PRODUCER, groupId: "ok-group", topics: topics({ partitions: [{}] }, WITH_IDS) }],
     ["EndTxn", "unknown", PRODUCER],
     ["WriteTxnMarkers", "missing topic", { markers: [{ ...PRODUCER, topics: topics({ partitionIndexes: [0] }, ["ok-missing"]) }] }],
     ["DescribeTransactions", "ids", { transactionalIds: ids }],

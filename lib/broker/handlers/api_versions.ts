@@ -1,13 +1,21 @@
 /**
- * ApiVersions, versions 0-4: the APIs and versions that this broker supports.
+ * ApiVersions, versions 0-5: the APIs and versions that this broker supports.
  * - The list is derived from the handlers. Produce is advertised from version 0, because librdkafka requires it.
  * - The response to an unsupported version is UNSUPPORTED_VERSION with the whole list, in version 0, so that the client can choose another
  *   version.
  * - Clients send the name and version of their software (v3). For an invalid name or version, the error is INVALID_REQUEST.
+ * - A client can name the cluster and the node that it expects (v5). If it has reached another one, the error is REBOOTSTRAP_REQUIRED.
  * - The response also lists the feature levels that this broker supports, and the cluster's finalized levels.
- * Source: KIP-35, KIP-511, KIP-584.
+ * Source: KIP-35, KIP-511, KIP-584, KIP-1242.
  */
-import { advertisedVersions, ApiVersions, type ApiVersionsRequest, type ApiVersionsResponse, errorCode } from "../../protocol/mod.ts";
+import {
+  advertisedVersions,
+  ApiVersions,
+  type ApiVersionsRequest,
+  type ApiVersionsResponse,
+  errorCode,
+  type KafkaErrorName,
+} from "../../protocol/mod.ts";
 import {
   FEATURE_LEVELS,
   featureLevels,
@@ -17,6 +25,7 @@ import {
   VERSION_LEVELS,
   versionLevel,
 } from "../../state/mod.ts";
+import { visibleNodeId } from "../metadata/endpoints.ts";
 import { anyone } from "../security/access/rules.ts";
 import { type AnyHandler, type Handler, handler } from "../handler.ts";
 
@@ -38,22 +47,27 @@ export function apiVersions(handlers: () => readonly AnyHandler[]): Handler<ApiV
     api: ApiVersions,
     access: anyone(),
 
-    handle({ clientSoftwareName, clientSoftwareVersion }, { apiVersion, connection, services }) {
+    handle({ clientSoftwareName, clientSoftwareVersion, clusterId, nodeId }, { apiVersion, connection, services }) {
+      const { image } = services.controller;
+      if ((clusterId === null) !== (nodeId === -1)) return failure("INVALID_REQUEST");
       if (apiVersion >= SOFTWARE_SINCE) {
-        if (!SOFTWARE.test(clientSoftwareName) || !SOFTWARE.test(clientSoftwareVersion)) {
-          return { errorCode: errorCode("INVALID_REQUEST"), apiKeys: [] };
-        }
+        if (!SOFTWARE.test(clientSoftwareName) || !SOFTWARE.test(clientSoftwareVersion)) return failure("INVALID_REQUEST");
         connection.clientSoftwareName = clientSoftwareName;
         connection.clientSoftwareVersion = clientSoftwareVersion;
       }
-      return { errorCode: errorCode("NONE"), apiKeys: supported(), ...features(services.controller.image, apiVersion) };
+      if (clusterId !== null && (clusterId !== image.clusterId || nodeId !== visibleNodeId(image, services.nodeId, connection))) {
+        return failure("REBOOTSTRAP_REQUIRED");
+      }
+      return { errorCode: errorCode("NONE"), apiKeys: supported(), ...features(image, apiVersion) };
     },
 
     unsupportedVersion: () => ({ errorCode: errorCode("UNSUPPORTED_VERSION"), apiKeys: supported() }),
 
-    refuse: (_request, error) => ({ errorCode: errorCode(error), apiKeys: [] }),
+    refuse: (_request, error) => failure(error),
   });
 }
+
+const failure = (error: KafkaErrorName): ApiVersionsResponse => ({ errorCode: errorCode(error), apiKeys: [] });
 
 function features(image: MetadataImage, apiVersion: number) {
   const finalizedFeatures = [];

@@ -1,7 +1,8 @@
 /**
- * DeleteGroups, versions 0-2: deletes groups without members, and their offsets.
+ * DeleteGroups, versions 0-3: deletes groups without members, and their offsets.
  * - A group with members gets NON_EMPTY_GROUP, an unknown group GROUP_ID_NOT_FOUND. If a group occurs twice in the request, the response
  *   contains it once.
+ * - v3 has a message for each group. As in Kafka, it is null for these two errors, so that tools print their usual texts.
  */
 import { DeleteGroups, type DeleteGroupsRequest, type DeleteGroupsResponse, errorCode } from "../../protocol/mod.ts";
 import { groupWriteError } from "../error_mapping.ts";
@@ -17,5 +18,7 @@ export const deleteGroups = handler<DeleteGroupsRequest, DeleteGroupsResponse>({
     return { results: rows.map(({ groupId, error }) => ({ groupId, errorCode: errorCode(groupWriteError(error)) })) };
   },
 
-  refuse: (request, error) => ({ results: request.groupsNames.map((groupId) => ({ groupId, errorCode: errorCode(error) })) }),
+  refuse: (request, error, errorMessage) => ({
+    results: request.groupsNames.map((groupId) => ({ groupId, errorCode: errorCode(error), errorMessage })),
+  }),
 });

@@ -16,7 +16,7 @@ import { groupWriteError } from "../error_mapping.ts";
 import { both, onGroup, perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
-const GROUP_ID_NOT_FOUND_SINCE = 9;
+const EPOCH_ERRORS_SINCE = 9;
 const TOPIC_IDS_SINCE = 10;
 
 type TopicRequest = OffsetCommitRequest["topics"][number];
@@ -37,7 +37,7 @@ export const offsetCommit = handler<OffsetCommitRequest, OffsetCommitResponse>({
       memberId: request.memberId,
       instanceId: request.groupInstanceId,
       generation: request.generationIdOrMemberEpoch,
-      knowsGroupIdNotFound: apiVersion >= GROUP_ID_NOT_FOUND_SINCE,
+      knowsEpochErrors: apiVersion >= EPOCH_ERRORS_SINCE,
       retentionMs: request.retentionTimeMs,
       topics,
     }, deadline);

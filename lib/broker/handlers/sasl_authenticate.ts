@@ -1,6 +1,6 @@
 /**
  * SaslAuthenticate, versions 0-2: carries the messages of a login (`login/connection_login.ts`). On a listener without SASL, the error is
- * ILLEGAL_SASL_STATE, and the connection stays usable. Source: KIP-152, KIP-368, and the response of Apache Kafka 4.3.1.
+ * ILLEGAL_SASL_STATE, and the connection stays usable. Source: KIP-152, KIP-368, and the response of Apache Kafka 4.4.0.
  */
 import { errorCode, SaslAuthenticate } from "../../protocol/mod.ts";
 import { anyone } from "../security/access/rules.ts";

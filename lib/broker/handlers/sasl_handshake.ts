@@ -1,6 +1,6 @@
 /**
  * SaslHandshake, versions 0-1: chooses the mechanism of a login (`login/connection_login.ts`). On a listener without SASL, the error is
- * ILLEGAL_SASL_STATE. Source: KIP-43, and the response of Apache Kafka 4.3.1 on a PLAINTEXT listener.
+ * ILLEGAL_SASL_STATE. Source: KIP-43, and the response of Apache Kafka 4.4.0 on a PLAINTEXT listener.
  */
 import { errorCode, SaslHandshake } from "../../protocol/mod.ts";
 import { anyone } from "../security/access/rules.ts";

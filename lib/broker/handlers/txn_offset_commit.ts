@@ -1,7 +1,8 @@
 /**
- * TxnOffsetCommit, versions 0-5: commits offsets of a group in a transaction (KIP-98). They take effect when the transaction is committed.
+ * TxnOffsetCommit, versions 0-6: commits offsets of a group in a transaction (KIP-98). They take effect when the transaction is committed.
  * - Since v3, the request contains the consumer's generation, so that an old member cannot commit (KIP-447).
  * - Since v5, this request also adds the group to the transaction (KIP-890). Older producers send AddOffsetsToTxn first.
+ * - v6 has topic ids instead of names. It reports GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH instead of ILLEGAL_GENERATION (KIP-1319).
  */
 import type { GroupCoordinator } from "../../coordinator/mod.ts";
 import {
@@ -11,7 +12,6 @@ import {
   TxnOffsetCommit,
   type TxnOffsetCommitRequest,
   type TxnOffsetCommitResponse,
-  ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { fencedError, groupWriteError } from "../error_mapping.ts";
@@ -19,6 +19,7 @@ import { both, onGroup, onTransaction, perTopic } from "../security/access/rules
 import { handler, type RequestContext } from "../handler.ts";
 
 const NEW_EPOCHS_SINCE = 5;
+const TOPIC_IDS_SINCE = 6;
 
 type Topic = TxnOffsetCommitRequest["topics"][number];
 
@@ -34,38 +35,46 @@ export const txnOffsetCommit = handler<TxnOffsetCommitRequest, TxnOffsetCommitRe
   access: both(onTransaction(), both(onGroup("read"), perTopic("read", "topics"))),
 
   async handle(request, context) {
-    const { groupId, memberId, groupInstanceId, generationId, topics } = request;
+    const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch, topics } = request;
     const { services, deadline, apiVersion } = context;
     const { image } = services.controller;
-    const exists = (topic: string, partition: number) => image.topics.get(topic)?.partitions[partition] !== undefined;
-    const known = topics.flatMap((topic) => {
-      const partitions = topic.partitions.filter(({ partitionIndex }) => exists(topic.name, partitionIndex));
-      return partitions.length === 0
+    const byId = apiVersion >= TOPIC_IDS_SINCE;
+    const existing = new Map(topics.map((topic) => [topic, byId ? image.topicById(topic.topicId) : image.topics.get(topic.name) ?? null]));
+    const known = [...existing].flatMap(([topic, found]) => {
+      const partitions = topic.partitions.filter(({ partitionIndex }) => found?.partitions[partitionIndex] !== undefined);
+      return found === null || partitions.length === 0
         ? []
-        : [{ topic: topic.name, topicId: image.topics.get(topic.name)!.topicId ?? ZERO_UUID, partitions }];
+        : [{ topic: found.name, topicId: found.topicId, partitions: partitions.map(offsetOf) }];
     });
-    if (known.length === 0) return responseOf(topics, () => "UNKNOWN_TOPIC_OR_PARTITION");
+    /** Builds the response. `errorOf` decides only for the partitions that exist. */
+    const respond = (errorOf: (topic: string, partition: number) => KafkaErrorName) =>
+      responseOf(topics, (topic, partition) => {
+        const found = existing.get(topic) ?? null;
+        if (found?.partitions[partition] !== undefined) return errorOf(found.name, partition);
+        return byId && found === null ? "UNKNOWN_TOPIC_ID" : "UNKNOWN_TOPIC_OR_PARTITION";
+      });
+    if (known.length === 0) return respond(() => "NONE");
     const partition = services.partitions.byName(OFFSETS_TOPIC, services.groups.partitionFor(groupId));
-    if (partition?.isLeader !== true) return responseOf(topics, () => "NOT_COORDINATOR");
+    if (partition?.isLeader !== true) return respond(() => "NOT_COORDINATOR");
     const { leaderEpoch } = partition;
     const joined = partition.joins.begin(Number(request.producerId), request.producerEpoch);
     let committed: ReturnType<GroupCoordinator["commit"]>;
     try {
       const refused = await join(request, partition, context);
-      if (refused !== "NONE") return responseOf(topics, () => refused);
+      if (refused !== "NONE") return respond(() => refused);
       // Another leader may have written the marker of the transaction meanwhile, which does not invalidate the join.
-      if (partition.leaderEpoch !== leaderEpoch) return responseOf(topics, () => "NOT_COORDINATOR");
-      if (!joined.isValid) return responseOf(topics, () => "INVALID_TXN_STATE");
+      if (partition.leaderEpoch !== leaderEpoch) return respond(() => "NOT_COORDINATOR");
+      if (!joined.isValid) return respond(() => "INVALID_TXN_STATE");
       // `commit` appends before its first `await`, so no transaction marker can be written between the `isValid` check and the append.
       committed = services.groups.commit({
         groupId,
         memberId,
         instanceId: groupInstanceId,
-        generation: generationId,
-        knowsGroupIdNotFound: false,
+        generation: generationIdOrMemberEpoch,
+        knowsEpochErrors: byId,
         retentionMs: -1,
         producer: { producerId: Number(request.producerId), producerEpoch: request.producerEpoch },
-        topics: known.map((topic) => ({ ...topic, partitions: topic.partitions.map(offsetOf) })),
+        topics: known,
       }, deadline);
     } finally {
       partition.joins.end(joined);
@@ -74,8 +83,7 @@ export const txnOffsetCommit = handler<TxnOffsetCommitRequest, TxnOffsetCommitRe
     const errors = new Map(
       reply.topics.flatMap(({ topic, partitions }) => partitions.map((row) => [`${row.partition}/${topic}`, row.error])),
     );
-    return responseOf(topics, (topic, partition) => {
-      if (!exists(topic, partition)) return "UNKNOWN_TOPIC_OR_PARTITION";
+    return respond((topic, partition) => {
       const error = reply.error === "NONE" ? errors.get(`${partition}/${topic}`) ?? "UNKNOWN_SERVER_ERROR" : reply.error;
       return fencedError(groupWriteError(error), apiVersion >= 2);
     });
@@ -119,11 +127,12 @@ function errorFor(error: KafkaErrorName, apiVersion: number): KafkaErrorName {
   }
 }
 
-function responseOf(topics: readonly Topic[], errorOf: (topic: string, partition: number) => KafkaErrorName): TxnOffsetCommitResponse {
+function responseOf(topics: readonly Topic[], errorOf: (topic: Topic, partition: number) => KafkaErrorName): TxnOffsetCommitResponse {
   return {
-    topics: topics.map(({ name, partitions }) => ({
-      name,
-      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: errorCode(errorOf(name, partitionIndex)) })),
+    topics: topics.map((topic) => ({
+      name: topic.name,
+      topicId: topic.topicId,
+      partitions: topic.partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: errorCode(errorOf(topic, partitionIndex)) })),
     })),
   };
 }

@@ -60,6 +60,11 @@ export function visibleLeader(image: MetadataImage, leader: number, viewpoint: V
   return viewpoint.onlyBroker === null || leader === -1 ? leader : reachableBrokers(image, viewpoint)[0]?.nodeId ?? -1;
 }
 
+/** Returns the id under which the client knows this node. Nodes behind a load balancer share one id. */
+export function visibleNodeId(image: MetadataImage, own: NodeId, viewpoint: Viewpoint): number {
+  return reachableBroker(image, own, viewpoint)?.nodeId ?? own;
+}
+
 /**
  * Returns the controller id to report to the client: the Raft leader if possible, otherwise any active broker, or -1 if none is active. Any
  * broker can act as the controller for clients, because brokers forward metadata changes to the Raft leader.

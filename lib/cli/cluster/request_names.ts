@@ -97,4 +97,5 @@ export const REQUEST_NAMES: readonly string[] = [
   "AlterShareGroupOffsets",
   "DeleteShareGroupOffsets",
   "StreamsGroupTopologyDescriptionUpdate",
+  "UnregisterController",
 ];

@@ -12,6 +12,7 @@ import {
   kafkaError,
   type KafkaErrorName,
   TxnOffsetCommit,
+  ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import { atCoordinator } from "../routes.ts";
@@ -26,6 +27,8 @@ export type TransactionVersion = 1 | 2;
 
 /** Last API versions that use the original transaction protocol, before KIP-890. */
 const VERSION_1_MAX = { addPartitions: 3, endTxn: 4, txnOffsetCommit: 4 };
+/** Last version of TxnOffsetCommit that has topic names. Callers identify offsets by name. */
+const COMMIT_BY_NAME_MAX = 5;
 /** Errors with which the coordinator rejects an old producer epoch. Which of the two it returns depends on the API version. */
 const FENCED: ReadonlySet<KafkaErrorName> = new Set(["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"]);
 
@@ -127,11 +130,12 @@ export class TransactionRequests {
     await atCoordinator(this.#cluster, "group", groupId, deadline, async (node) => {
       const reply = await this.#cluster.call(node, TxnOffsetCommit, {
         ...producer,
-        generationId: member.generation ?? -1,
+        generationIdOrMemberEpoch: member.generation ?? -1,
         memberId: member.memberId ?? "",
         groupInstanceId: member.groupInstanceId ?? null,
         topics: topics.map(([name, rows]) => ({
           name,
+          topicId: ZERO_UUID,
           partitions: rows.map(({ partition, offset, leaderEpoch, metadata }) => ({
             partitionIndex: partition,
             committedOffset: offset,
@@ -139,7 +143,7 @@ export class TransactionRequests {
             committedMetadata: metadata ?? "",
           })),
         })),
-      }, { deadline, ...version === 1 && { maxVersion: VERSION_1_MAX.txnOffsetCommit } });
+      }, { deadline, maxVersion: version === 1 ? VERSION_1_MAX.txnOffsetCommit : COMMIT_BY_NAME_MAX });
       const failed = reply.topics.flatMap(({ partitions }) => partitions).find(({ errorCode }) => errorCode !== 0);
       if (failed === undefined) return;
       const failure = failureOf(failed.errorCode, action);

@@ -34,8 +34,14 @@ export const saslSettings = [
     kafka: "accepts unsigned tokens without this setting",
   }),
   durationMs("sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000, "Time after which these keys are loaded again", perListener),
-  text("sasl.oauthbearer.expected.issuer", "", 'Required value of the claim "iss"', { ...perListener, kafka: "does not require it" }),
-  list("sasl.oauthbearer.expected.audience", [], 'Accepted values of the claim "aud"', { ...perListener, kafka: "does not require it" }),
+  text("sasl.oauthbearer.expected.issuer", "", 'Required value of the claim "iss"', {
+    ...perListener,
+    kafka: "can be told to skip this check",
+  }),
+  list("sasl.oauthbearer.expected.audience", [], 'Accepted values of the claim "aud"', {
+    ...perListener,
+    kafka: "can be told to skip this check",
+  }),
   text("sasl.oauthbearer.sub.claim.name", "sub", "Claim that contains the user name", perListener),
   int("sasl.oauthbearer.clock.skew.seconds", 30, "Tolerance for the times in a token", { ...perListener, min: 0 }),
   durationMs("connections.max.reauth.ms", 0, "Time after which a connection must log in again. With 0, only a token's expiry ends it", {

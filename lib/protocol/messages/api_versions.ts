@@ -1,18 +1,21 @@
 /**
  * Kafka API that returns the supported APIs with their versions, and the features of the cluster. The response
  * always has the oldest header (v0), so that every client can read it.
- * Source: KIP-35, KIP-511 (software name, fallback), KIP-584 (features), KIP-1022.
+ * Source: KIP-35, KIP-511 (software name, fallback), KIP-584 (features), KIP-1022, KIP-1242 (expected node).
  */
-import { api, array, bool, type Draft, type Infer, int16, int32, int64, message, since, string, tagged } from "../schema/mod.ts";
+import { api, array, bool, type Draft, type Infer, int16, int32, int64, message, nullable, since, string, tagged } from "../schema/mod.ts";
 
 export const ApiVersionsRequest = message({
   name: "ApiVersionsRequest",
   apiKey: 18,
-  versions: [0, 4],
+  versions: [0, 5],
   flexible: 3,
   fields: {
     clientSoftwareName: since(3, string, ""),
     clientSoftwareVersion: since(3, string, ""),
+    /** The cluster and the node that the client expects at this address. A client sends both, or neither. */
+    clusterId: since(5, nullable(string), null),
+    nodeId: since(5, int32, -1),
   },
 });
 export type ApiVersionsRequest = Infer<typeof ApiVersionsRequest>;
@@ -20,7 +23,7 @@ export type ApiVersionsRequest = Infer<typeof ApiVersionsRequest>;
 export const ApiVersionsResponse = message({
   name: "ApiVersionsResponse",
   apiKey: 18,
-  versions: [0, 4],
+  versions: [0, 5],
   flexible: 3,
   fields: {
     errorCode: int16,

@@ -1,6 +1,6 @@
 /**
  * Kafka API that returns the state, topology and members of streams groups.
- * Source: KIP-1071.
+ * Source: KIP-1071, KIP-1331 (description of the topology), KIP-1357 (assignor).
  */
 import {
   api,
@@ -12,9 +12,11 @@ import {
   int16,
   int32,
   int64,
+  int8,
   message,
   nullable,
   optional,
+  since,
   string,
   struct,
   uint16,
@@ -23,11 +25,12 @@ import {
 export const StreamsGroupDescribeRequest = message({
   name: "StreamsGroupDescribeRequest",
   apiKey: 89,
-  versions: [0, 0],
+  versions: [0, 1],
   flexible: 0,
   fields: {
     groupIds: array(string),
     includeAuthorizedOperations: bool,
+    includeTopologyDescription: since(1, bool, false),
   },
 });
 export type StreamsGroupDescribeRequest = Infer<typeof StreamsGroupDescribeRequest>;
@@ -38,11 +41,23 @@ const endpoint = { host: string, port: uint16 };
 const taskOffset = { subtopologyId: string, partition: int32, offset: int64 };
 const taskIds = { subtopologyId: string, partitions: array(int32) };
 const assignment = { activeTasks: array(taskIds), standbyTasks: array(taskIds), warmupTasks: array(taskIds) };
+const topologyNode = {
+  name: string,
+  nodeType: int8,
+  sourceTopics: array(string),
+  sinkTopic: optional(nullable(string), null),
+  stores: array(string),
+  successors: array(string),
+};
+const topologyDescription = {
+  subtopologies: array({ subtopologyId: string, nodes: array(topologyNode) }),
+  globalStores: array({ source: struct(topologyNode), processor: struct(topologyNode) }),
+};
 
 export const StreamsGroupDescribeResponse = message({
   name: "StreamsGroupDescribeResponse",
   apiKey: 89,
-  versions: [0, 0],
+  versions: [0, 1],
   flexible: 0,
   fields: {
     throttleTimeMs: optional(int32, 0),
@@ -91,6 +106,9 @@ export const StreamsGroupDescribeResponse = message({
         isClassic: bool,
       }),
       authorizedOperations: optional(int32, -2147483648),
+      topologyDescription: since(1, nullable(struct(topologyDescription)), null),
+      topologyDescriptionStatus: since(1, int8, 0),
+      assignorName: since(1, nullable(string), null),
     }),
   },
 });

@@ -52,6 +52,18 @@ export function inspectRecords(bytes: Uint8Array, start: number, header: BatchHe
   return { ...found, maxTimestamp: maxInt64(-1, addInt64(baseTimestamp, found.maxDelta)) };
 }
 
+/** Returns the size of the largest record, without its length prefix. The records must have passed `inspectRecords`. */
+export function largestRecordBytes(bytes: Uint8Array): number {
+  const cursor: Cursor = { bytes, at: 0, end: bytes.length };
+  let largest = 0;
+  while (cursor.at < cursor.end) {
+    const length = readVarint(cursor);
+    largest = Math.max(largest, length);
+    cursor.at += length;
+  }
+  return largest;
+}
+
 /** A form of `RecordRules` whose timestamp limits are relative to the batch's base timestamp. This avoids bigint arithmetic. */
 interface DeltaRules {
   readonly keys: boolean;

@@ -4,7 +4,7 @@
  *
  * Unlike Kafka, the broker trusts the header of a compressed batch, and decompresses the records only if the topic's settings require it
  * or their number is implausible (HAZARDS N5).
- * `tests/protocol/records/produce_checks_test.ts` lists all differences from Kafka 4.3.1.
+ * `tests/protocol/records/produce_checks_test.ts` lists all differences from Kafka 4.4.0.
  */
 import type { KafkaErrorName } from "../errors.ts";
 import { addInt64, type Int64, INT64_MAX, subtractInt64 } from "../int64.ts";
@@ -28,12 +28,17 @@ import {
 } from "./batch.ts";
 import { recompressed, recordsPayload } from "./build.ts";
 import { CompressionUnavailable, CorruptRecords, DecompressionLimitExceeded } from "./errors.ts";
-import { type BadRecord, inspectRecords, type RecordRules } from "./inspect.ts";
+import { type BadRecord, inspectRecords, largestRecordBytes, type RecordRules } from "./inspect.ts";
+
+/** The largest value of `max.decompressed.message.bytes`, which means no limit. */
+export const RECORD_BYTES_MAX = 2_147_483_639;
 
 /** Topic settings that a produced batch must satisfy. */
 export interface BatchRules {
   /** `max.message.bytes`: maximum size of a batch as it is stored, after compression. */
   readonly maxMessageBytes: number;
+  /** `max.decompressed.message.bytes`: maximum size of each record in a compressed batch. Default: `RECORD_BYTES_MAX`. */
+  readonly maxDecompressedBytes?: number;
   readonly timestampType: "CreateTime" | "LogAppendTime";
   /** `message.timestamp.before.max.ms`. `INT64_MAX` means no limit. */
   readonly timestampBeforeMaxMs: Int64;
@@ -96,6 +101,8 @@ const BAD_RECORD_COST_BYTES = 1024;
  * make each batch of 80 bytes start another segment.
  */
 const TRUSTED_RECORDS_PER_BYTE = 4;
+/** Largest size of the length that precedes a record. */
+const LENGTH_BYTES_MAX = 5;
 const ZSTD_PRODUCE_VERSION_MIN = 7;
 
 const refuse = (error: KafkaErrorName, message: string, recordErrors: readonly BadRecord[] = []): BatchRefusal => ({
@@ -124,13 +131,16 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
   let records = bytes;
   let { maxTimestamp } = header;
   const isTrusted = codec !== "none" && codec === target && header.recordCount <= bytes.length * TRUSTED_RECORDS_PER_BYTE;
-  if (!control && (!isTrusted || rules.compacted || wantsTimestampsRead(header, rules, context.nowMs))) {
+  if (!control && (!isTrusted || rules.compacted || limitsRecords(rules) || wantsTimestampsRead(header, rules, context.nowMs))) {
     const asks = recordRules(rules, context.nowMs);
     const { budget = new ValidationBudget() } = context;
     if (budget.bytesLeft <= 0) return OVER_BUDGET;
     try {
       const payload = codec === "none" ? bytes : decompressed(bytes, header, decompressedBytesMax(rules), budget, codec === target);
       const found = inspectRecords(payload, codec === "none" ? BATCH_HEADER_BYTES : 0, header, asks);
+      if (codec !== "none" && limitsRecords(rules) && largestRecordBytes(payload) > rules.maxDecompressedBytes) {
+        return recordTooLarge(rules);
+      }
       budget.bytesLeft -= found.badRecords.length * BAD_RECORD_COST_BYTES;
       if (found.badTimestamps) return refuse("INVALID_TIMESTAMP", timestampRefusal(asks), found.badRecords);
       if (found.keyless) {
@@ -142,7 +152,7 @@ export function validateProduceBatch(bytes: Uint8Array, rules: BatchRules, conte
         if (records.length > rules.maxMessageBytes) return tooLarge(records.length, rules);
       }
     } catch (error) {
-      return unreadable(error);
+      return unreadable(error, header, rules);
     }
   }
   const stamps = rules.timestampType === "LogAppendTime";
@@ -180,14 +190,19 @@ export function checkRecords(
     budget.bytesLeft -= bad.length * BAD_RECORD_COST_BYTES;
     refusal = refuse("INVALID_RECORD", bad[0]!.message ?? "", bad);
   } catch (error) {
-    refusal = unreadable(error);
+    refusal = unreadable(error, header, rules());
   }
   return hasValidCrc(bytes) ? refusal : null;
 }
 
-function unreadable(error: unknown): BatchRefusal {
+function unreadable(error: unknown, { recordCount }: BatchHeader, rules: BatchRules): BatchRefusal {
   if (error instanceof CorruptRecords) return refuse("INVALID_RECORD", error.message);
-  if (error instanceof DecompressionLimitExceeded) return refuse("MESSAGE_TOO_LARGE", error.message);
+  if (error instanceof DecompressionLimitExceeded) {
+    // If the records may all be small enough, MESSAGE_TOO_LARGE lets the producer split the batch.
+    const hasLargeRecord = limitsRecords(rules) &&
+      recordCount * (rules.maxDecompressedBytes + LENGTH_BYTES_MAX) <= decompressedBytesMax(rules);
+    return hasLargeRecord ? recordTooLarge(rules) : refuse("MESSAGE_TOO_LARGE", error.message);
+  }
   if (error instanceof CompressionUnavailable) return refuse("UNSUPPORTED_COMPRESSION_TYPE", error.message);
   throw error;
 }
@@ -279,8 +294,17 @@ function newestTimestamp({ timestampAfterMaxMs }: BatchRules, nowMs: number): In
   return newest < nowMs ? Infinity : newest;
 }
 
-const decompressedBytesMax = (rules: BatchRules): number =>
-  Math.min(DECOMPRESSED_BYTES_MAX, Math.max(DECOMPRESSED_BYTES_MIN, DECOMPRESSED_FACTOR * rules.maxMessageBytes));
+const limitsRecords = (rules: BatchRules): rules is Required<BatchRules> =>
+  (rules.maxDecompressedBytes ?? RECORD_BYTES_MAX) < RECORD_BYTES_MAX;
+
+/** Returns the size up to which a batch is decompressed. It has room for the largest record that the topic allows explicitly. */
+function decompressedBytesMax(rules: BatchRules): number {
+  const usual = Math.max(DECOMPRESSED_BYTES_MIN, DECOMPRESSED_FACTOR * rules.maxMessageBytes);
+  return Math.min(DECOMPRESSED_BYTES_MAX, usual + (limitsRecords(rules) ? rules.maxDecompressedBytes : 0));
+}
+
+const recordTooLarge = ({ maxDecompressedBytes }: BatchRules): BatchRefusal =>
+  refuse("INVALID_RECORD", `A record is too large after decompression: "max.decompressed.message.bytes" allows ${maxDecompressedBytes}`);
 
 const timestampRefusal = ({ oldestMs, newestMs }: RecordRules): string =>
   `One or more timestamps are out of the range from ${oldestMs} to ${newestMs} that the topic accepts`;

@@ -13,12 +13,14 @@ import {
   InitProducerId,
   type KafkaErrorName,
   TxnOffsetCommit,
+  ZERO_UUID,
 } from "../../protocol/mod.ts";
 import type { Client } from "./client.ts";
 import { clientOptions, knob } from "./knobs.ts";
 
 /** Request versions for simulating a producer from before KIP-890, which keeps its epoch from one transaction to the next. */
 const OLD_VERSIONS = { addPartitions: 3, endTxn: 4, txnOffsetCommit: 4 };
+const COMMIT_BY_NAME_MAX = 5;
 /** Maximum delay before `sendLate` sends a request again. */
 const LATE_MS_MAX = 10_000;
 /**
@@ -119,11 +121,11 @@ export class CoordinatorRequests {
 
   async commitOffset({ producerId, producerEpoch }: Identity, groupId: string, topic: string, offset: number): Promise<Answer<unknown>> {
     const partitions = [{ partitionIndex: 0, committedOffset: offset, committedMetadata: "" }];
-    const request = { ...this.#producer(producerId, producerEpoch), groupId, topics: [{ name: topic, partitions }] };
-    const maxVersion = this.#isNewEpoch ? {} : { maxVersion: OLD_VERSIONS.txnOffsetCommit };
+    const request = { ...this.#producer(producerId, producerEpoch), groupId, topics: [{ name: topic, topicId: ZERO_UUID, partitions }] };
+    const maxVersion = this.#isNewEpoch ? COMMIT_BY_NAME_MAX : OLD_VERSIONS.txnOffsetCommit;
     return await this.#ask({
       ...{ type: "group", key: groupId },
-      send: (cluster, node, deadline) => cluster.call(node, TxnOffsetCommit, request, { deadline, ...maxVersion }),
+      send: (cluster, node, deadline) => cluster.call(node, TxnOffsetCommit, request, { deadline, maxVersion }),
       errorOf: ({ topics }) => topics[0]!.partitions[0]!.errorCode,
     });
   }

@@ -57,7 +57,7 @@ function refuseCommit(group: ClassicGroup | undefined, command: CommitCommand): 
   // A commit without a generation comes from an administrator, or from a consumer with manually assigned partitions. Such commits are
   // allowed only while the group has no members.
   const outside = generation < 0;
-  if (group === undefined) return outside ? null : command.knowsGroupIdNotFound ? "GROUP_ID_NOT_FOUND" : "ILLEGAL_GENERATION";
+  if (group === undefined) return outside ? null : command.knowsEpochErrors ? "GROUP_ID_NOT_FOUND" : "ILLEGAL_GENERATION";
   if (group.state === "Dead") return "COORDINATOR_NOT_AVAILABLE";
   if (outside && group.state === "Empty") return null;
   // Producers before KIP-447 commit offsets of their consumer's group without being members.

@@ -1,5 +1,5 @@
 /**
- * Encodes group records in the versions that Apache Kafka 4.3.1 writes, so that Kafka's tools and lag exporters can read them. Unknown
+ * Encodes group records in the versions that Apache Kafka 4.4.0 writes, so that Kafka's tools and lag exporters can read them. Unknown
  * kinds of records are skipped, because a newer broker may have written them.
  */
 import {

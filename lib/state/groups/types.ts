@@ -149,8 +149,8 @@ export interface CommitCommand extends MemberFence {
    * the producer's transaction commits.
    */
   readonly producer?: ProducerIdentity;
-  /** True for OffsetCommit v9 and later: a missing group is reported as GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION. */
-  readonly knowsGroupIdNotFound: boolean;
+  /** True since OffsetCommit v9 and TxnOffsetCommit v6, which have GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH besides ILLEGAL_GENERATION. */
+  readonly knowsEpochErrors: boolean;
   /** Retention time of the offsets, or -1 for the broker's default. Only OffsetCommit v2 to v4 can set a value. */
   readonly retentionMs: Int64;
   readonly topics: readonly {

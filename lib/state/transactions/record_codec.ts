@@ -1,4 +1,4 @@
-/** Encodes the records of `__transaction_state` in the versions that Apache Kafka 4.3.1 writes, so that Kafka's tools can read them. */
+/** Encodes the records of `__transaction_state` in the versions that Apache Kafka 4.4.0 writes, so that Kafka's tools can read them. */
 import {
   decode,
   DecodeError,

@@ -291,7 +291,7 @@ describe("configs of groups and client metrics subscriptions", () => {
         },
       ],
     });
-    expect((await show(broker, GROUP, "g")).configs).toHaveLength(17);
+    expect((await show(broker, GROUP, "g")).configs).toHaveLength(21);
     const metrics = await show(broker, CLIENT_METRICS, "m");
     expect(metrics.configs.map(({ name, value, synonyms }) => [name, value, synonyms])).toEqual([
       ["interval.ms", "300000", []],

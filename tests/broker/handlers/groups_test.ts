@@ -49,7 +49,7 @@ const commit = (offset: number, more: object = {}) => ({
   ...more,
 });
 
-test("the eleven group APIs have the same versions as in Apache Kafka 4.3.1", () => {
+test("the eleven group APIs have the same versions as in Apache Kafka 4.4.0", () => {
   const supported = new Map(HANDLERS.map(({ api }) => [api.name, [api.minVersion, api.maxVersion]]));
   const expected: Record<string, [number, number]> = {
     OffsetCommit: [2, 10],
@@ -61,7 +61,7 @@ test("the eleven group APIs have the same versions as in Apache Kafka 4.3.1", ()
     SyncGroup: [0, 5],
     DescribeGroups: [0, 6],
     ListGroups: [0, 5],
-    DeleteGroups: [0, 2],
+    DeleteGroups: [0, 3],
     OffsetDelete: [0, 0],
   };
   for (const [name, range] of Object.entries(expected)) expect([name, supported.get(name)]).toEqual([name, range]);
@@ -287,9 +287,9 @@ test.each(versionsOf(deleteGroups))("DeleteGroups v%i deletes groups without mem
   await client.ask(offsetCommit, 9, commit(1, { groupId: "h" }));
   const { results } = await client.ask(deleteGroups, version, { groupsNames: ["g", "h", "nobody"] });
   expect(results).toEqual([
-    { groupId: "g", errorCode: code("NON_EMPTY_GROUP") },
-    { groupId: "h", errorCode: 0 },
-    { groupId: "nobody", errorCode: code("GROUP_ID_NOT_FOUND") },
+    { groupId: "g", errorCode: code("NON_EMPTY_GROUP"), errorMessage: null },
+    { groupId: "h", errorCode: 0, errorMessage: null },
+    { groupId: "nobody", errorCode: code("GROUP_ID_NOT_FOUND"), errorMessage: null },
   ]);
 });
 

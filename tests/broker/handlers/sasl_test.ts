@@ -4,7 +4,7 @@ import { saslHandshake } from "../../../lib/broker/handlers/sasl_handshake.ts";
 import { fakePort } from "../fake_socket.ts";
 import { join } from "../harness.ts";
 
-/** A request frame that was also sent to Apache Kafka 4.3.1, on a listener without SASL. */
+/** A request frame that was also sent to Apache Kafka 4.4.0, on a listener without SASL. */
 function ask(frame: readonly number[]): number[] {
   const broker = fakePort([saslAuthenticate, saslHandshake]);
   const socket = broker.connect();

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { addOffsetsToTxn } from "../../../lib/broker/handlers/add_offsets_to_txn.ts";
 import { addPartitionsToTxn } from "../../../lib/broker/handlers/add_partitions_to_txn.ts";
+import { consumerGroupHeartbeat } from "../../../lib/broker/handlers/consumer_group_heartbeat.ts";
 import { endTxn } from "../../../lib/broker/handlers/end_txn.ts";
 import { findCoordinator } from "../../../lib/broker/handlers/find_coordinator.ts";
 import { initProducerId } from "../../../lib/broker/handlers/init_producer_id.ts";
@@ -351,4 +352,39 @@ test("AddPartitionsToTxn adds the partitions of all entries if a request names a
   const request = { transactions: [{ verifyOnly: false, topics: [0, 1].map((at) => ({ name: "orders", partitions: [at] })) }] };
   await addPartitionsToTxn.handle(request as never, { apiVersion: 4, services } as never);
   expect(added).toEqual([new Map([["orders", [0, 1]]])]);
+});
+
+test("TxnOffsetCommit v6 finds topics by id, and tells a missing group and a stale member epoch from an illegal generation", async () => {
+  const producer = new TransactionalProducer();
+  await producer.init();
+  const { producerId, producerEpoch } = producer;
+  const partitions = [0, 99].map((partitionIndex) => ({ partitionIndex, committedOffset: 7, committedMetadata: "" }));
+  const topics = [{ name: "orders", topicId: ORDERS.topicId, partitions }, {
+    name: "gone",
+    topicId: topicImage("gone", 77, 1).topicId,
+    partitions,
+  }];
+  const commit = async (version: number, member: object = {}) => {
+    const reply = await producer.ask(txnOffsetCommit, version, {
+      transactionalId: "t",
+      groupId: "g",
+      producerId,
+      producerEpoch,
+      topics,
+      ...member,
+    });
+    if (version === 6) expect(reply.topics.map(({ topicId }) => topicId)).toEqual(topics.map(({ topicId }) => topicId));
+    return reply.topics.flatMap((topic) => topic.partitions.map((row) => errorName(row.errorCode)));
+  };
+  const stale = { memberId: "a", generationIdOrMemberEpoch: 99 };
+  const errorsByVersion = async () => [(await commit(5, stale))[0], (await commit(6, stale))[0]];
+  expect(await errorsByVersion()).toEqual(["ILLEGAL_GENERATION", "GROUP_ID_NOT_FOUND"]);
+  const joining = { memberId: "a", memberEpoch: 0, rebalanceTimeoutMs: 60_000, subscribedTopicNames: ["orders"], topicPartitions: [] };
+  await producer.ask(consumerGroupHeartbeat, 1, { groupId: "g", ...joining });
+  expect(await errorsByVersion()).toEqual(["ILLEGAL_GENERATION", "STALE_MEMBER_EPOCH"]);
+
+  expect(await commit(6)).toEqual(["NONE", "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_ID"]);
+  expect(await producer.end(true)).toBe("NONE");
+  await settle();
+  expect(await producer.offset()).toBe(7);
 });

@@ -1,4 +1,4 @@
-/** Runs the scenarios of Barnabas' client against the built executable and Apache Kafka 4.3.1. */
+/** Runs the scenarios of Barnabas' client against the built executable and Apache Kafka 4.4.0. */
 import { test } from "bun:test";
 import { onEachCluster } from "../support/clusters.ts";
 import { scenarios as admin } from "./scenarios/admin.ts";

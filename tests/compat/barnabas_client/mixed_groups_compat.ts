@@ -1,6 +1,6 @@
 /**
  * Consumer groups that mix Barnabas' client with kafkajs, or with the Java client and each of its assignors. Each client is the group
- * leader for a while. Runs on the built executable and on Apache Kafka 4.3.1.
+ * leader for a while. Runs on the built executable and on Apache Kafka 4.4.0.
  */
 import { beforeAll, expect, test } from "bun:test";
 import { cp } from "node:fs/promises";

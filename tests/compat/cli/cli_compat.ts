@@ -1,4 +1,4 @@
-/** Runs the commands of the CLI against Barnabas and Apache Kafka 4.3.1 and expects the same output. */
+/** Runs the commands of the CLI against Barnabas and Apache Kafka 4.4.0 and expects the same output. */
 import { expect, test } from "bun:test";
 import { executable, fresh } from "../support/broker.ts";
 import { onEachCluster } from "../support/clusters.ts";

@@ -1,4 +1,4 @@
-/** Runs the CLI and the client library against a secured Apache Kafka 4.3.1: each mechanism, wrong credentials, users, ACLs and quotas. */
+/** Runs the CLI and the client library against a secured Apache Kafka 4.4.0: each mechanism, wrong credentials, users, ACLs and quotas. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,5 @@
 /**
- * Sends every API to Apache Kafka 4.3.1 and to Barnabas, as users with different ACLs. Compares the error codes, the listed resources and
+ * Sends every API to Apache Kafka 4.4.0 and to Barnabas, as users with different ACLs. Compares the error codes, the listed resources and
  * the authorized operations. `differential_compat.ts` compares the other fields.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
@@ -76,7 +76,7 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => cleanUp.disposeAsync(), 60_000);
 
-test("every API answers as in Apache Kafka 4.3.1, with each ACL present and missing", async () => {
+test("every API answers as in Apache Kafka 4.4.0, with each ACL present and missing", async () => {
   const [theirs, ours] = await Promise.all([run(kafkaPorts), run(barnabasPorts)]);
   const differences = compare(theirs, ours).filter(({ where }) => !where.endsWith(" order"));
   // For a missing topic in a request of an unknown producer, Kafka reports the topic, and Barnabas the producer.

@@ -1,4 +1,4 @@
-/** Accepted differences between the responses of Barnabas and Apache Kafka 4.3.1, with their reasons. */
+/** Accepted differences between the responses of Barnabas and Apache Kafka 4.4.0, with their reasons. */
 import type { Difference } from "./compare.ts";
 
 export interface Allowed {
@@ -22,7 +22,8 @@ const KAFKA_FAILS = "Kafka has an internal error (UNKNOWN_SERVER_ERROR, or no re
 const NOT_SERVED: readonly (readonly [keys: readonly number[], feature: string])[] = [
   [[76, 78, 79, 91], "members and offsets of share groups"],
   [[83, 84, 85, 86, 87], "state of share groups, requested only by brokers"],
-  [[88], "members of streams groups"],
+  [[88, 93], "members and topologies of streams groups"],
+  [[94], "UnregisterController, because UnregisterBroker removes any node"],
 ];
 
 export const ALLOWED: readonly Allowed[] = [

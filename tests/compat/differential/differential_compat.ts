@@ -1,5 +1,5 @@
 /**
- * Sends the same requests to Apache Kafka 4.3.1 and to Barnabas, in every supported version, and compares all fields of the responses.
+ * Sends the same requests to Apache Kafka 4.4.0 and to Barnabas, in every supported version, and compares all fields of the responses.
  * `allowed.ts` lists the accepted differences with reasons; entries that no longer apply fail the test. DIFFERENTIAL_KAFKA=host:port uses a
  * running, empty Kafka broker; COMPAT_BOOTSTRAP does the same for Barnabas.
  */
@@ -51,7 +51,7 @@ function hasError(reply: unknown): boolean {
 }
 
 for (const [name, run] of Object.entries(scenarios)) {
-  test(`Barnabas answers as Apache Kafka 4.3.1 does: ${name}`, async () => {
+  test(`Barnabas answers as Apache Kafka 4.4.0 does: ${name}`, async () => {
     const [theirs, ours] = [new Peer(kafka.bootstrap), new Peer(barnabas.bootstrap)];
     await Promise.all([run(theirs), run(ours)]);
     for (const { label, reply } of theirs.steps) testedOutcomes.add(`${label.split(":")[0]} ${hasError(reply) ? "failed" : "succeeded"}`);

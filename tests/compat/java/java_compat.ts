@@ -1,4 +1,4 @@
-/** Tests the Java client with the command line tools of Apache Kafka 4.3.1. */
+/** Tests the Java client with the command line tools of Apache Kafka 4.4.0. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";

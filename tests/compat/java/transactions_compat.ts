@@ -25,7 +25,7 @@ const java = (path: string, ...flags: readonly string[]) => ["java", "-Xmx256m",
 const runScenarios = (path: string) =>
   mustRun(java(path, "Transactions", ...SCENARIOS), { env: { BOOTSTRAP: broker.bootstrap }, timeoutMs: 2 * MINUTE });
 
-test("Java 4.3.1 commits, aborts, fences and times out", async () => {
+test("Java 4.4.0 commits, aborts, fences and times out", async () => {
   await runScenarios(classPath);
 }, 3 * MINUTE);
 

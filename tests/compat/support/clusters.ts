@@ -1,5 +1,5 @@
 /**
- * Runs tests against the built executable and against Apache Kafka 4.3.1. CLIENT_KAFKA=host:port uses a running Kafka broker,
+ * Runs tests against the built executable and against Apache Kafka 4.4.0. CLIENT_KAFKA=host:port uses a running Kafka broker,
  * COMPAT_BOOTSTRAP any broker instead of the executable.
  */
 import { afterAll, beforeAll, describe } from "bun:test";
@@ -11,7 +11,7 @@ export interface Running {
   stop(): Promise<void>;
 }
 
-export const KAFKA = "Apache Kafka 4.3.1";
+export const KAFKA = "Apache Kafka 4.4.0";
 
 const clusters: Readonly<Record<string, () => Promise<Running>>> = {
   Barnabas: () => startBroker(),

@@ -113,7 +113,7 @@ export async function python(client: "librdkafka" | "kafka_python" | "registry" 
 export async function javaTools(): Promise<string> {
   if (!(await have("java"))) await debian("java", "openjdk-17-jre-headless");
   const path = await folder("java");
-  const lib = join(path, "lib-4.3.1");
+  const lib = join(path, "lib-4.4.0");
   if (!existsSync(lib)) {
     await debian("mvn", "maven");
     await cp(join(here, "java", "pom.xml"), join(path, "pom.xml"));

@@ -32,7 +32,7 @@ export class WordCountScene {
   /** Starts the clients in `directory`. @param replicas number of replicas of the topics. */
   static async start(cluster: Cluster, directory: string, replicas: number): Promise<WordCountScene> {
     await createTopics(cluster.address(1), ["lines", "counts"], PARTITIONS, replicas);
-    const libraries = `${await jar("org.apache.kafka:kafka-streams:4.3.1")}:${await javaTools()}`;
+    const libraries = `${await jar("org.apache.kafka:kafka-streams:4.4.0")}:${await javaTools()}`;
     const classPath = await compileJava(join(import.meta.dir, "WordCount.java"), directory, libraries);
     const place = { cluster, topic: "lines", partitions: PARTITIONS, directory, requestTimeoutMs: 2_000 };
     const producer = await librdkafkaProducer(place, INTERVAL_MS);

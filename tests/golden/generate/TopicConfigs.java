@@ -9,7 +9,7 @@ import org.apache.kafka.storage.internals.log.LogConfig;
 /** Writes the declarations of Kafka's topic settings: TopicConfigs OUT. See README.md. */
 public class TopicConfigs {
     public static void main(String[] args) throws Exception {
-        StringBuilder out = new StringBuilder("# Apache Kafka 4.3.1: topic setting, default, type, broker settings behind it\n");
+        StringBuilder out = new StringBuilder("# Apache Kafka 4.4.0: topic setting, default, type, broker settings behind it\n");
         for (ConfigDef.ConfigKey key : new TreeMap<>(LogConfig.configKeys()).values()) {
             if (key.internalConfig || key.name.startsWith("internal.")) continue;
             List<String> synonyms = ServerTopicConfigSynonyms.ALL_TOPIC_CONFIG_SYNONYMS.getOrDefault(key.name, List.of()).stream()

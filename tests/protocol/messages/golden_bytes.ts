@@ -1,4 +1,4 @@
-/** Reads the golden files in tests/golden. They contain messages that the Java classes of Apache Kafka 4.3.1 encoded, with their values. */
+/** Reads the golden files in tests/golden. They contain messages that the Java classes of Apache Kafka 4.4.0 encoded, with their values. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as protocol from "../../../lib/protocol/mod.ts";

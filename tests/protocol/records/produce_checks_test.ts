@@ -32,7 +32,7 @@ describe("validateProduceBatch()", () => {
   for (const { name, topic, bytes, produceVersion } of PRODUCE_CASES) {
     const key = `${topic}: ${name}`;
     const departure = DEPARTURES[key];
-    test(`${departure ? `differs from Kafka 4.3.1 (${departure[1]})` : "returns the same as Kafka 4.3.1"} for ${key}`, () => {
+    test(`${departure ? `differs from Kafka 4.4.0 (${departure[1]})` : "returns the same as Kafka 4.4.0"} for ${key}`, () => {
       const rules = resolveTopicConfig(new Map(Object.entries(TOPICS[topic]!)), new NodeSettings().values).batch;
       const given = bytes(NOW);
       const sentMax = given.length >= 61 ? readBatchHeader(given).maxTimestamp : -1;

@@ -95,6 +95,22 @@ describe("validateProduceBatch()", () => {
     expect(inside(100_000_000, 70_000_000)).toMatchObject({ ok: false, error: "MESSAGE_TOO_LARGE" });
   });
 
+  test("limits each record of a compressed batch to max.decompressed.message.bytes", () => {
+    const errorOf = (maxDecompressedBytes: number, compression: "zstd" | "none", ...sizes: number[]) => {
+      const records = sizes.map((size) => ({ key: null, value: new Uint8Array(size), timestamp: now }));
+      const checked = check(batch({ compression, records }), { maxDecompressedBytes });
+      return checked.ok ? "NONE" : checked.error;
+    };
+    // The other fields of such a record take 7 bytes.
+    expect(errorOf(1_000, "zstd", 993, 993)).toBe("NONE");
+    expect(errorOf(1_000, "zstd", 1, 994, 1)).toBe("INVALID_RECORD");
+    expect(errorOf(1_000, "none", 994)).toBe("NONE");
+    // These batches are larger than four times max.message.bytes.
+    expect(errorOf(6_000_000, "zstd", 5_000_000)).toBe("NONE");
+    expect(errorOf(1_000, "zstd", 5_000_000)).toBe("INVALID_RECORD");
+    expect(errorOf(3_000_000, "zstd", 2_500_000, 2_500_000, 2_500_000)).toBe("MESSAGE_TOO_LARGE");
+  });
+
   test("never throws for random bytes with a valid checksum", () => {
     for (const compression of ["none", "gzip", "snappy", "lz4", "zstd"] as const) {
       const good = batch({ compression });

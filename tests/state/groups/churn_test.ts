@@ -108,7 +108,7 @@ class Churn {
       case "commit": {
         const partitions = [{ partition: amount % PARTITIONS, offset: requestId, leaderEpoch: -1, metadata: null }];
         const topics = [{ topic: "t", topicId: ZERO_UUID, partitions }];
-        return this.step(which, { kind: "commit", requestId, ...fence, knowsGroupIdNotFound: true, retentionMs: -1, topics });
+        return this.step(which, { kind: "commit", requestId, ...fence, knowsEpochErrors: true, retentionMs: -1, topics });
       }
       case "advance":
         return this.advance(amount);

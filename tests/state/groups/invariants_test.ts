@@ -80,7 +80,7 @@ function anyCommand(draws: Draws, machine: GroupsMachine, topics: ConsumerGroups
   const sync: Command = { ...sender, kind: "sync", protocolType: null, protocolName: null, assignments };
   const offsets = [{ topic: "t", topicId: T, partitions: [{ partition: 0, offset: 1, leaderEpoch: 0, metadata: "" }] }];
   const producer = { producerId: 1, producerEpoch: 0 };
-  const commit = { ...sender, kind: "commit", knowsGroupIdNotFound: true, retentionMs: -1, topics: offsets } as const;
+  const commit = { ...sender, kind: "commit", knowsEpochErrors: true, retentionMs: -1, topics: offsets } as const;
   return draws.pick<Command>([
     join,
     join,

@@ -164,7 +164,7 @@ class Scenario {
           kind: "commit",
           requestId: requestId(),
           ...(clientName === "" ? { groupId: group, memberId: "", instanceId: null, generation: number("generation", -1) } : fence()),
-          knowsGroupIdNotFound: number("v", 9) >= 9,
+          knowsEpochErrors: number("v", 9) >= 9,
           retentionMs: number("retention", -1),
           topics: [...options].filter(([name]) => name.includes("/")).map(([name, value]) => {
             const [offset, metadata = null] = value.split(",");

@@ -14,7 +14,7 @@ function commitInTransaction(groups: ConsumerGroups, id = topicId("t")): string 
     instanceId: null,
     generation: -1,
     producer,
-    knowsGroupIdNotFound: true,
+    knowsEpochErrors: true,
     retentionMs: -1,
     topics: [{ topic: "t", topicId: id, partitions }],
   }).error;

@@ -7,7 +7,7 @@ import { appendTombstones } from "./save.ts";
 
 /** Returns the error for an offset commit, or null if the member may commit all partitions of the request. */
 export function refuseConsumerCommit(group: ConsumerGroup, command: CommitCommand): KafkaErrorName | null {
-  const { memberId, instanceId, generation, producer, knowsGroupIdNotFound } = command;
+  const { memberId, instanceId, generation, producer, knowsEpochErrors } = command;
   if (group.isDeleting) return "COORDINATOR_NOT_AVAILABLE";
   // A commit without an epoch comes from an administrator, or from a producer that is not a member.
   if (generation < 0 && group.size === 0) return null;
@@ -16,9 +16,9 @@ export function refuseConsumerCommit(group: ConsumerGroup, command: CommitComman
   if (member === null) return "UNKNOWN_MEMBER_ID";
   const isClassic = member.details.classic !== null;
   // Clients before OffsetCommit v9 do not know the error codes that consumer groups use.
-  if (!isClassic && producer === undefined && !knowsGroupIdNotFound) return "UNSUPPORTED_VERSION";
+  if (!isClassic && producer === undefined && !knowsEpochErrors) return "UNSUPPORTED_VERSION";
   if (generation === member.assignment.epoch || (generation < member.assignment.epoch && ownedSince(member, command))) return null;
-  return isClassic || producer !== undefined ? "ILLEGAL_GENERATION" : "STALE_MEMBER_EPOCH";
+  return isClassic || !knowsEpochErrors ? "ILLEGAL_GENERATION" : "STALE_MEMBER_EPOCH";
 }
 
 /**

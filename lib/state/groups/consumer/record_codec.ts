@@ -1,5 +1,5 @@
 /**
- * Encodes consumer group records in the format of Apache Kafka 4.3.1, so that Kafka's tools can read them. Each key starts with the record
+ * Encodes consumer group records in the format of Apache Kafka 4.4.0, so that Kafka's tools can read them. Each key starts with the record
  * type (int16). Each value starts with its version (int16), which is always 0.
  */
 import {

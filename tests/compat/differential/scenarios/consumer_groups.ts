@@ -179,7 +179,7 @@ async function consumerOffsets(peer: Peer): Promise<void> {
       groupId,
       producerId: 4242,
       producerEpoch: 0,
-      generationId: epoch,
+      generationIdOrMemberEpoch: epoch,
       memberId,
       groupInstanceId: null,
       topics,

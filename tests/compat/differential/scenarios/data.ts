@@ -64,7 +64,7 @@ export async function produce(peer: Peer): Promise<void> {
   await peer.every("unknown topic", Produce, () => produceTo({ name: "write-no", id: FOREIGN_ID }, batch()));
   await peer.every("unknown partition", Produce, () => produceTo(topic, batch(), {}, 7));
   await peer.every("negative partition", Produce, () => produceTo(topic, batch(), {}, -1));
-  // No null records: Apache Kafka 4.3.1 fails while logging the error and never responds.
+  // No null records: Apache Kafka 4.4.0 fails while logging the error and never responds.
   await peer.every("empty records", Produce, () => produceTo(topic, new Uint8Array(0)));
   await peer.every("two batches", Produce, () => produceTo(topic, concat(batch(), batch())));
   await peer.every("wrong checksum", Produce, () => produceTo(topic, damaged(70, [1], false)));

@@ -88,7 +88,7 @@ export async function members(peer: Peer): Promise<void> {
     if (at(4) >= 3) await beat("heartbeat, unknown instance", { groupInstanceId: "nobody" });
     await peer.ask("described", DescribeGroups, at(6), { groups: [group], includeAuthorizedOperations: true });
     await peer.ask("join again", JoinGroup, v, joining(group, { memberId: member }));
-    await peer.ask("delete while it has members", DeleteGroups, at(2), { groupsNames: [group] });
+    await peer.ask("delete while it has members", DeleteGroups, at(3), { groupsNames: [group] });
     await peer.ask("leave, unknown", LeaveGroup, at(5), {
       groupId: group,
       memberId: "nobody",
@@ -102,9 +102,9 @@ export async function members(peer: Peer): Promise<void> {
     });
     await peer.ask("described, empty", DescribeGroups, at(6), { groups: [group], includeAuthorizedOperations: false });
     await peer.ask("heartbeat after that", Heartbeat, at(4), { groupId: group, generationId: 1, memberId: member });
-    if (v < 5) await peer.ask("delete, alone", DeleteGroups, at(2), { groupsNames: [group] });
-    await peer.ask("delete", DeleteGroups, at(2), { groupsNames: [group, "nowhere", ""] });
-    await peer.ask("delete again", DeleteGroups, at(2), { groupsNames: [group] });
+    if (v < 5) await peer.ask("delete, alone", DeleteGroups, at(3), { groupsNames: [group] });
+    await peer.ask("delete", DeleteGroups, at(3), { groupsNames: [group, "nowhere", ""] });
+    await peer.ask("delete again", DeleteGroups, at(3), { groupsNames: [group] });
   }
   await peer.every("empty group", JoinGroup, () => joining(""));
   await peer.every("no protocols", JoinGroup, () => joining("bad", { protocols: [] }));

@@ -261,11 +261,18 @@ export async function cluster(peer: Peer): Promise<void> {
   await peer.every("SCRAM", SaslHandshake, () => ({ mechanism: "SCRAM-SHA-256" }));
   await peer.every("first", SaslAuthenticate, () => ({ authBytes: Buffer.from("\0user\0secret") }));
   await peer.every("good", ApiVersions, () => ({ clientSoftwareName: "differential", clientSoftwareVersion: "1.0" }));
-  for (const version of [5, 99, -1]) await peer.askUnserved("ApiVersions", ApiVersions.key, version);
+  for (const version of [6, 99, -1]) await peer.askUnserved("ApiVersions", ApiVersions.key, version);
   for (const [key, version] of [[3, 99], [3, -1], [0, 2], [1, 3], [17, 7], [4, 0], [999, 0], [-1, 0]] as const) {
     await peer.askUnserved("closed", key, version);
   }
   await peer.every("bad software name", ApiVersions, () => ({ clientSoftwareName: "no name!", clientSoftwareVersion: "" }), { from: 3 });
+  const { clusterId }: Reply = await peer.ask("the cluster id", DescribeCluster, 0, { includeClusterAuthorizedOperations: false });
+  for (const [what, id] of [["this", clusterId], ["another", "other"], ["no", null]]) {
+    for (const nodeId of [1, 2, -1]) {
+      const request = { clientSoftwareName: "differential", clientSoftwareVersion: "1.0", clusterId: id, nodeId };
+      await peer.ask(`${what} cluster, node ${nodeId}`, ApiVersions, 5, request);
+    }
+  }
 }
 
 export const scenarios = { createTopics, deleteTopics, createPartitions, metadata, cluster };

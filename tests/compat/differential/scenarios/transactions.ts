@@ -2,6 +2,7 @@
 import {
   AddOffsetsToTxn,
   AddPartitionsToTxn,
+  ConsumerGroupHeartbeat,
   DescribeTransactions,
   EndTxn,
   Fetch,
@@ -15,7 +16,7 @@ import {
 } from "../../../../lib/protocol/mod.ts";
 import { type Peer, type Reply, until } from "../peer.ts";
 import { batch } from "./batches.ts";
-import { made } from "./topics.ts";
+import { FOREIGN_ID, made } from "./topics.ts";
 
 interface Producer {
   readonly transactionalId: string;
@@ -93,13 +94,28 @@ async function oneVersion(peer: Peer, topic: string, topicId: string, v: number)
   await offsets("old epoch", old);
   await offsets("good", producer);
   const commit = (what: string, name: string, identity: Producer, more: object = {}) => {
+    const id = name === topic ? topicId : FOREIGN_ID;
     const partitions = [{ partitionIndex: 0, committedOffset: 7, committedLeaderEpoch: -1, committedMetadata: "m" }];
-    const request = { ...identity, groupId: `tx-group-${v}`, topics: [{ name, partitions }], ...more };
-    return peer.ask(`commit offsets, ${what}`, TxnOffsetCommit, v, request);
+    const request = { ...identity, groupId: `tx-group-${v}`, topics: [{ name, topicId: id, partitions }], ...more };
+    return peer.every(`commit offsets, ${what}`, TxnOffsetCommit, () => request, { from: v, to: v < 5 ? v : 6 });
   };
   await commit("unknown topic", "tx-missing", producer);
-  await commit("old generation", topic, producer, { generationId: 5, memberId: "nobody" });
+  await commit("old generation", topic, producer, { generationIdOrMemberEpoch: 5, memberId: "nobody" });
   await commit("good", topic, producer);
+  const partitions = [0, 99].map((partitionIndex) => ({ partitionIndex, committedOffset: 7, committedMetadata: "m" }));
+  await commit("unknown partition", topic, producer, { topics: [{ name: topic, topicId, partitions }] });
+  if (v === 5) {
+    const member = { groupId: "tx-members", memberId: "a" };
+    await peer.ask("join", ConsumerGroupHeartbeat, 1, {
+      ...member,
+      memberEpoch: 0,
+      rebalanceTimeoutMs: 60_000,
+      subscribedTopicNames: [],
+      topicPartitions: [],
+    });
+    await commit("wrong member epoch", topic, producer, { ...member, generationIdOrMemberEpoch: 99 });
+    await commit("unknown member", topic, producer, { ...member, memberId: "b", generationIdOrMemberEpoch: 1 });
+  }
   const fetchOffsets = (what: string, requireStable: boolean) => {
     const groups = [{ groupId: `tx-group-${v}`, topics: [{ name: topic, partitionIndexes: [0] }] }];
     return peer.ask(`${what} transaction, stable ${requireStable}`, OffsetFetch, 9, { groups, requireStable });

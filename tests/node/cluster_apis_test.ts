@@ -7,6 +7,7 @@ import {
   DeleteRecords,
   DescribeCluster,
   DescribeGroups,
+  DescribeProducers,
   DescribeQuorum,
   DescribeTopicPartitions,
   ElectLeaders,
@@ -147,6 +148,19 @@ test("every node finds the same coordinator, and only that one answers requests 
     const { groups } = await ask(node, DescribeGroups, { groups: ["g"] });
     expect(errorName(groups[0]!.errorCode)).toBe(isCoordinator ? "GROUP_ID_NOT_FOUND" : "NOT_COORDINATOR");
   }
+});
+
+test("every replica describes the producers of its partition", async () => {
+  const { topicId } = (await ask(1, CreateTopics, { topics: [topicOf("copied", [1, 2])], timeoutMs: 10_000 })).topics[0]!;
+  await cluster.until((image) => image.topics.has("copied"));
+  const records = encodeBatch({ producerId: 7, producerEpoch: 0, baseSequence: 0, records: [{ key: null, value: null, timestamp: 1 }] });
+  await ask(1, Produce, { acks: -1, timeoutMs: 10_000, topicData: [{ name: "", topicId, partitionData: [{ index: 0, records }] }] });
+  const described = [];
+  for (const node of cluster.ids) {
+    const [row] = (await ask(node, DescribeProducers, { topics: [{ name: "copied", partitionIndexes: [0] }] })).topics[0]!.partitions;
+    described.push([errorName(row!.errorCode), row!.activeProducers.map(({ producerId }) => producerId)]);
+  }
+  expect(described).toEqual([["NONE", [7]], ["NONE", [7]], ["NOT_LEADER_OR_FOLLOWER", []]]);
 });
 
 test("all nodes together assign each producer id once", async () => {

@@ -1,4 +1,4 @@
-/** DescribeProducers, version 0: the active idempotent producers of partitions that this node leads (KIP-664). */
+/** DescribeProducers, version 0: the active idempotent producers in this node's replicas, whether it leads or follows them (KIP-664). */
 import {
   DescribeProducers,
   type DescribeProducersRequest,
@@ -10,7 +10,7 @@ import { topicNameProblem } from "../../state/mod.ts";
 import { fewRepeats } from "../duplicates.ts";
 import { perTopic } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
-import { ledPartition } from "../operations/led_partition.ts";
+import { missingPartition } from "../operations/led_partition.ts";
 
 type PartitionResponse = DescribeProducersResponse["topics"][number]["partitions"][number];
 
@@ -44,9 +44,9 @@ function describe(topic: string, partitionIndex: number, { services }: RequestCo
   if (!services.controller.image.topics.has(topic)) {
     return errorRow(partitionIndex, "UNKNOWN_TOPIC_OR_PARTITION", `Cannot describe the producers of "${topic}": the topic does not exist`);
   }
-  const partition = ledPartition(services, topic, partitionIndex);
-  if (!partition.ok) return errorRow(partitionIndex, partition.error, null);
-  return { partitionIndex, errorCode: 0, errorMessage: null, activeProducers: partition.value.producers() };
+  const partition = services.partitions.byName(topic, partitionIndex);
+  if (partition === null) return errorRow(partitionIndex, missingPartition(services, topic, partitionIndex), null);
+  return { partitionIndex, errorCode: 0, errorMessage: null, activeProducers: partition.producers() };
 }
 
 function errorRow(partitionIndex: number, error: KafkaErrorName, errorMessage: string | null): PartitionResponse {

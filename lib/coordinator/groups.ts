@@ -109,6 +109,10 @@ export class Groups implements GroupCoordinator {
     return this.#topic.partitionFor(groupId);
   }
 
+  ensureTopic(deadline: Deadline): Promise<KafkaErrorName> {
+    return this.#topic.ensure(deadline);
+  }
+
   async locate(groupId: string, deadline: Deadline): Promise<{ readonly error: KafkaErrorName; readonly nodeId: NodeId | null }> {
     const error = await this.#topic.ensure(deadline);
     const leader = this.#topic.image?.partitions[this.partitionFor(groupId)]?.leader ?? -1;

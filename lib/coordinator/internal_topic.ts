@@ -1,6 +1,6 @@
 /**
  * The internal topics in which coordinators store their state: `__consumer_offsets` and `__transaction_state`. A topic is created when a
- * client first requests its coordinator.
+ * client first requests its coordinator or its metadata.
  */
 import type { Controller } from "../controller/types.ts";
 import type { Deadline } from "../io/mod.ts";

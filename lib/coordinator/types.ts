@@ -98,6 +98,8 @@ export type Awaitable<Reply> = Reply | Promise<Reply>;
 export interface GroupCoordinator {
   /** Returns the partition of `__consumer_offsets` that stores the group. */
   partitionFor(groupId: string): number;
+  /** Creates `__consumer_offsets` if necessary. Returns NONE if it exists. */
+  ensureTopic(deadline: Deadline): Promise<KafkaErrorName>;
   /** Returns the node that coordinates the group. Creates `__consumer_offsets` if necessary. */
   locate(groupId: string, deadline: Deadline): Promise<{ readonly error: KafkaErrorName; readonly nodeId: NodeId | null }>;
 

@@ -256,3 +256,28 @@ test("without ACLs, the audit log has the changes of users, but not those of ano
   const isLogged = (principal: string) => isAudited({ connection: { principal }, services: { authorizer: { isOn: false } } } as Asking);
   expect([isLogged("User:alice"), isLogged(ANONYMOUS)]).toEqual([true, false]);
 });
+
+test("a Metadata request creates the internal topics with their own settings, but only for a user who may create them", async () => {
+  const partitions = { "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "2" };
+  await using fresh = await TestCluster.start({ nodes: 1, settings: { "authorizer.class.name": STANDARD_AUTHORIZER, ...partitions } });
+  const { controller, services } = fresh.node(1);
+  const deadline = services.io.deadlines.in("test", 30_000);
+  const names = [protocol.OFFSETS_TOPIC, protocol.TRANSACTIONS_TOPIC];
+  const request = { topics: names.map((name) => ({ name })), allowAutoTopicCreation: true };
+  const askWith = async (operation: "describe" | "create") => {
+    await controller.changeAccess(names.map((resourceName) => added({ resourceName, operation })), deadline);
+    const call = { caller: callerOf("alice"), deadline };
+    const { topics }: Reply = await services.execute(
+      protocol.Metadata,
+      12,
+      completed(protocol.Metadata, 12, request) as never,
+      call,
+      (reply) => reply,
+    );
+    return topics.map((topic: Reply) => [errorName(topic.errorCode), topic.partitions.length]);
+  };
+  expect(await askWith("describe")).toEqual(names.map(() => ["TOPIC_AUTHORIZATION_FAILED", 0]));
+  expect(controller.image.topics.size).toBe(0);
+  expect(await askWith("create")).toEqual([["NONE", 3], ["NONE", 2]]);
+  for (const name of names) expect(controller.image.topics.get(name)!.configs.get("cleanup.policy")).toBe("compact");
+});

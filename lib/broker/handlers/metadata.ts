@@ -4,7 +4,7 @@
  *   response contains it once.
  * - Topics can be requested by id since v12 (KIP-516). As in Kafka, v10 and v11 reject ids. If a request has both ids and names, the names
  *   are ignored.
- * - Creates missing topics if the client and `auto.create.topics.enable` allow it. The response already contains them.
+ * - Creates missing topics, also internal ones, if the client and `auto.create.topics.enable` allow it. The response already contains them.
  * - The client sees only topics that it may describe, and creates only topics that it may create.
  * - Waits briefly if a leader has just gone down, so that the response can name its successor (pending_failovers.ts).
  * - Logs a warning if the client cannot reach the advertised address (advertised_check.ts).

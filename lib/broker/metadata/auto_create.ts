@@ -2,7 +2,7 @@
  * Creates missing topics when a client requests their metadata (`auto.create.topics.enable`). Concurrent requests for the same topic wait
  * for the same metadata commit.
  */
-import type { KafkaErrorName } from "../../protocol/mod.ts";
+import { type KafkaErrorName, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { isInternalTopic } from "../../state/mod.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { auditChange } from "../security/access/audit.ts";
@@ -12,7 +12,7 @@ import type { RequestContext } from "../handler.ts";
 import { topicChanges } from "../operations/topics.ts";
 
 /**
- * Creates the missing topics in one metadata change, with the default numbers of partitions and replicas.
+ * Creates the missing topics. Internal topics get the settings of their coordinators, and all others the defaults.
  * @returns the error of each topic that could not be created. All other topics exist and are usable.
  */
 export async function autoCreate(
@@ -22,26 +22,34 @@ export async function autoCreate(
   const { services, connection, deadline } = context;
   const problems = new Map<string, KafkaErrorName>();
   for (const name of names) {
-    // Leaves out internal topics: the group coordinator creates its topic itself, with other settings.
-    const problem = creationDenial(context, name) ?? (isInternalTopic(name) ? "UNKNOWN_TOPIC_OR_PARTITION" : null);
+    const problem = creationDenial(context, name);
     if (problem !== null) problems.set(name, problem);
   }
+  const report = (name: string, outcome: KafkaErrorName): void => {
+    if (outcome === "NONE" && isAudited(context)) auditChange(connection, "AutoCreateTopics", { resource: `topic:${name}` });
+    if (outcome !== "NONE" && outcome !== "TOPIC_ALREADY_EXISTS") problems.set(name, metadataError(outcome));
+  };
   const wanted = names.filter((name) => !problems.has(name) && !services.controller.image.topics.has(name));
-  if (wanted.length === 0) return problems;
   try {
-    const topics = wanted.map((name) => ({ name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }));
-    const rows = await topicChanges(services, connection).createTopics(topics, false, deadline);
-    for (const [at, row] of rows.entries()) {
-      if (row.ok && isAudited(context)) auditChange(connection, "AutoCreateTopics", { resource: `topic:${wanted[at]}` });
-      if (!row.ok && row.error !== "TOPIC_ALREADY_EXISTS") problems.set(wanted[at]!, metadataError(row.error));
+    for (const [name, coordinator] of [[OFFSETS_TOPIC, services.groups], [TRANSACTIONS_TOPIC, services.transactions]] as const) {
+      if (wanted.includes(name)) report(name, await coordinator.ensureTopic(deadline));
     }
+    const topics = wanted.filter((name) => !isInternalTopic(name))
+      .map((name) => ({ name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }));
+    const rows = topics.length === 0 ? [] : await topicChanges(services, connection).createTopics(topics, false, deadline);
+    for (const [at, row] of rows.entries()) report(topics[at]!.name, row.ok ? "NONE" : row.error);
   } catch (error) {
-    const name = metadataError(kafkaErrorOf(error));
-    for (const topic of wanted) problems.set(topic, name);
+    for (const name of wanted) report(name, kafkaErrorOf(error));
   }
   return problems;
 }
 
+const TEMPORARY_ERRORS: readonly KafkaErrorName[] = [
+  "REQUEST_TIMED_OUT",
+  "NOT_CONTROLLER",
+  "THROTTLING_QUOTA_EXCEEDED",
+  "COORDINATOR_NOT_AVAILABLE",
+];
+
 /** Replaces temporary errors with LEADER_NOT_AVAILABLE, so that clients repeat the metadata request. */
-const metadataError = (error: KafkaErrorName): KafkaErrorName =>
-  error === "REQUEST_TIMED_OUT" || error === "NOT_CONTROLLER" || error === "THROTTLING_QUOTA_EXCEEDED" ? "LEADER_NOT_AVAILABLE" : error;
+const metadataError = (error: KafkaErrorName): KafkaErrorName => TEMPORARY_ERRORS.includes(error) ? "LEADER_NOT_AVAILABLE" : error;

@@ -86,6 +86,10 @@ export class Transactions implements TransactionCoordinator {
     return this.#topic.partitionFor(transactionalId);
   }
 
+  ensureTopic(deadline: Deadline): Promise<KafkaErrorName> {
+    return this.#topic.ensure(deadline);
+  }
+
   async locate(transactionalId: string, deadline: Deadline): ReturnType<TransactionCoordinator["locate"]> {
     const error = await this.#topic.ensure(deadline);
     const leader = this.#topic.image?.partitions[this.partitionFor(transactionalId)]?.leader ?? -1;

@@ -53,6 +53,8 @@ export interface TransactionStats {
 export interface TransactionCoordinator {
   /** Returns the partition of `__transaction_state` that stores the transactional id. */
   partitionFor(transactionalId: string): number;
+  /** Creates `__transaction_state` if necessary. Returns NONE if it exists. */
+  ensureTopic(deadline: Deadline): Promise<KafkaErrorName>;
   /** Returns the node that coordinates the transactional id. Creates `__transaction_state` if necessary. */
   locate(transactionalId: string, deadline: Deadline): Promise<{ readonly error: KafkaErrorName; readonly nodeId: NodeId | null }>;
   /** Returns the producer id and epoch for a new instance of a producer. Aborts the transaction of older instances first. */

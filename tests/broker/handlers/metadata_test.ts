@@ -97,9 +97,9 @@ describe("metadata", () => {
     const broker = await startBroker();
     const allowed = { allowAutoTopicCreation: true };
     await broker.ask(metadata, 9, request(["a"]));
-    await broker.ask(metadata, 9, request(["..", "__consumer_offsets"], allowed));
+    await broker.ask(metadata, 9, request([".."], allowed));
     broker.settings["autoCreateTopicsEnable"] = false;
-    await broker.ask(metadata, 9, request(["a"], allowed));
+    await broker.ask(metadata, 9, request(["a", "__consumer_offsets"], allowed));
     expect(broker.controller.image.topics.size).toBe(0);
   });
 

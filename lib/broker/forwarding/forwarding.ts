@@ -87,6 +87,10 @@ class CurrentLeaders implements Leaders {
     return (partition) => this.#reachable(topic?.partitions[partition]?.leader ?? -1);
   }
 
+  ofBroker(name: string): NodeId {
+    return this.#reachable(/^\d{1,9}$/.test(name) ? Number(name) : -1);
+  }
+
   ofGroup(groupId: string): NodeId {
     return this.#leaderOf(OFFSETS_TOPIC, this.#services.groups.partitionFor(groupId));
   }

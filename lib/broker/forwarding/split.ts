@@ -10,6 +10,8 @@ import {
   ConsumerGroupHeartbeat,
   DeleteGroups,
   DeleteRecords,
+  DeleteShareGroupOffsets,
+  DescribeConfigs,
   DescribeGroups,
   DescribeProducers,
   DescribeTransactions,
@@ -29,12 +31,15 @@ import {
   OffsetFetch,
   OffsetForLeaderEpoch,
   Produce,
+  ShareGroupDescribe,
+  StreamsGroupDescribe,
   SyncGroup,
   TxnOffsetCommit,
   type Uuid,
   WriteTxnMarkers,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
+import { resourceType } from "../config_resources.ts";
 
 /** Looks up partition leaders and coordinators. Falls back to the local node if the right node is unknown or unreachable. */
 export interface Leaders {
@@ -42,6 +47,8 @@ export interface Leaders {
   readonly own: NodeId;
   /** Returns a function that finds the leader of a partition of the topic. */
   ofTopic(topic: TopicKey): (partition: number) => NodeId;
+  /** @param name the id of a broker, as a config resource names it. */
+  ofBroker(name: string): NodeId;
   ofGroup(groupId: string): NodeId;
   ofTransaction(transactionalId: string): NodeId;
   /** Returns all nodes that may be coordinators, even unreachable ones. */
@@ -57,11 +64,11 @@ export interface TopicKey {
 }
 
 /** A request or response of any API. Typed as `any`, because this file looks up fields by names that vary from API to API. */
-// deno-lint-ignore no-explicit-any -- the fields of 14 APIs have different types
+// deno-lint-ignore no-explicit-any -- the fields of the APIs have different types
 export type AnyMessage = any;
 
 export interface Split {
-  /** If true, the request is never forwarded on ordinary listeners, because their clients send it to every broker themselves. */
+  /** If true, the request is never forwarded on ordinary listeners, because their clients choose the brokers themselves. */
   readonly needsForwardingListener?: true;
   /** Splits a request into one request per node. Returns the original request if a single node can execute all of it. */
   split(request: AnyMessage, leaders: Leaders): ReadonlyMap<NodeId, AnyMessage>;
@@ -87,12 +94,12 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
   [OffsetForLeaderEpoch, byPartition({ request: ["topics", "partitions", "partition"], response: ["topics", "partitions"] })],
   [DeleteRecords, byPartition({ request: ["topics", "partitions", "partitionIndex"], response: ["topics", "partitions"] })],
   [DescribeProducers, byPartition({ request: ["topics", "partitionIndexes", null], response: ["topics", "partitions"] })],
-  ...[ConsumerGroupHeartbeat, JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetDelete].map((api) =>
+  ...[ConsumerGroupHeartbeat, JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetDelete, DeleteShareGroupOffsets].map((api) =>
     [api, byGroup()] as const
   ),
   [OffsetFetch, byGroup("groups", "groups")],
   [DescribeGroups, byGroup("groups", "groups")],
-  [ConsumerGroupDescribe, byGroup("groupIds", "groups")],
+  ...[ConsumerGroupDescribe, ShareGroupDescribe, StreamsGroupDescribe].map((api) => [api, byGroup("groupIds", "groups")] as const),
   [DeleteGroups, byGroup("groupsNames", "results")],
   [ListGroups, everywhere("groups")],
   // The group coordinator executes TxnOffsetCommit. The transaction coordinator executes the other transaction APIs.
@@ -108,6 +115,20 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
   }],
   [ListTransactions, everywhere("transactionStates")],
   [WriteTxnMarkers, byMarker()],
+  // Behind a load balancer, the only broker that the client sees can be another node than this one.
+  [DescribeConfigs, {
+    needsForwardingListener: true,
+    split: (request, leaders) =>
+      requestsOf(
+        request,
+        "resources",
+        groupBy(
+          request.resources,
+          (resource) => resourceType(resource.resourceType) === "broker" ? leaders.ofBroker(resource.resourceName) : leaders.own,
+        ),
+      ),
+    merge: (responses) => ({ ...responses[0], results: responses.flatMap(({ results }) => results) }),
+  }],
   [ImportRecords, {
     split: (request, leaders) => new Map([[leaders.ofTopic(keyOf(request))(request.partition), request]]),
     merge: (responses) => responses[0],

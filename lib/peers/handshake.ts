@@ -1,5 +1,5 @@
 /** Decides whether two nodes may connect to each other. Both sides check the same rules. The message is `Hello` in `messages.ts`. */
-import { type NodeId, PEER_VERSIONS, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
+import { APIS, type NodeId, PEER_VERSIONS, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import type { PeerSecurity } from "./authentication.ts";
 import type { JoinProblem, JoinRequest, JoinResponse } from "./join.ts";
 import { type Announcement, NO_ANNOUNCEMENT, type NodeList } from "./node_list.ts";
@@ -31,6 +31,8 @@ export interface Introduction extends Announcement, Partial<Release> {
   readonly minVersion: number;
   readonly maxVersion: number;
   readonly roundTripMaxMs: number;
+  /** The Kafka APIs that the node serves. Empty if it is too old to report them. */
+  readonly apis: readonly { readonly key: number; readonly maxVersion: number }[];
 }
 
 /** The voters that this node names in the handshake, and the rule for those of other nodes. The controller supplies both. */
@@ -141,6 +143,7 @@ export class Identity {
       ...PEER_VERSIONS,
       ...this.#local.release?.(),
       roundTripMaxMs: this.#roundTrips.ownLimitMs,
+      apis: APIS,
     };
   }
 

@@ -85,6 +85,7 @@ const NO_INTRODUCTION: Introduction = {
   minVersion: 0,
   maxVersion: 0,
   roundTripMaxMs: 0,
+  apis: [],
 };
 
 /** The fields of a refused `Join`. */

@@ -9,6 +9,7 @@ import {
   bytes,
   explanation,
   type HeaderOf,
+  int16,
   int32,
   int64,
   type Message,
@@ -70,7 +71,11 @@ const introduction = {
   hasMoved: tagged(14, 0, bool, false),
 };
 
-const release = { release: tagged(20, 0, string, ""), levelDelayMs: tagged(21, 0, int64, 0) };
+const release = {
+  release: tagged(20, 0, string, ""),
+  levelDelayMs: tagged(21, 0, int64, 0),
+  apis: tagged(22, 0, array({ key: int16, maxVersion: int16 })),
+};
 
 /** The sender's `peer.round.trip.max.ms`. */
 const roundTripMaxMs = tagged(2, 0, int32, BASE_ROUND_TRIP_MAX_MS);

@@ -1,6 +1,8 @@
 /** Clusters in which nodes support different version levels. */
-import { expect, test } from "bun:test";
-import { ApiVersions, nodeId, UpdateFeatures } from "../../lib/protocol/mod.ts";
+import { expect, spyOn, test } from "bun:test";
+import { nextTurn } from "../../lib/io/mod.ts";
+import { Identity } from "../../lib/peers/handshake.ts";
+import { APIS, ApiVersions, DeleteGroups, nodeId, TxnOffsetCommit, UpdateFeatures } from "../../lib/protocol/mod.ts";
 import { VERSION_FEATURE, versionLevel } from "../../lib/state/mod.ts";
 import { runWith } from "../cli/fake.ts";
 import { added } from "../security/acls.ts";
@@ -122,4 +124,24 @@ test("cluster may-stop waits until the other nodes are back and in sync, and /re
   const orders = cluster.node(1).controller.image.topics.get("orders")!;
   Object.assign(orders.partitions[1]!, { isr: [2, 3] });
   expect([await readiness(1, ""), await readiness(1, "?in-sync")]).toEqual([200, 503]);
+});
+
+test.each([
+  ["is as new", APIS, [6, 3]],
+  ["does not report its APIs", [], [5, 2]],
+  ["lacks an API", APIS.filter((api) => api !== DeleteGroups), [6, undefined]],
+])("only a forwarding listener advertises the versions that all nodes serve, if one node %s", async (_what, apis, expected) => {
+  const { introduce } = Identity.prototype;
+  using _older = spyOn(Identity.prototype, "introduce").mockImplementation(function (this: Identity) {
+    return { ...introduce.call(this), ...this.nodeId === 3 && { apis } };
+  });
+  await using cluster = await TestCluster.start({ settingsOf: (id) => ({ "forwarding.listeners": id === 1 ? "PLAINTEXT" : "" }) });
+  const versionsOf = async (id: number) => {
+    using client = await TestClient.connect({ address: cluster.address(id) });
+    const { io, nodeRequests } = cluster.node(id).services;
+    while (!nodeRequests!.canReach(nodeId(3))) await nextTurn(io);
+    const { apiKeys } = await client.call(ApiVersions, { clientSoftwareName: "test", clientSoftwareVersion: "1" });
+    return [TxnOffsetCommit, DeleteGroups].map(({ key }) => apiKeys.find(({ apiKey }) => apiKey === key)?.maxVersion);
+  };
+  expect([await versionsOf(1), await versionsOf(2)]).toEqual([[...expected], [6, 3]]);
 });

@@ -4,10 +4,11 @@
  */
 import type { Controller } from "../../controller/types.ts";
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
-import type { AnyApi, Api, NodeId } from "../../protocol/mod.ts";
+import type { AnyApi, Api, ApiVersionsResponse, NodeId } from "../../protocol/mod.ts";
 import { type Caller, NODE_CALLER } from "../call.ts";
 import { OWN_CONNECTION_ID } from "./messages.ts";
 import type { ForwardedBy, OutgoingRequests } from "./outgoing.ts";
+import { splitOf } from "./split.ts";
 
 export class NodeRequests {
   readonly #services: { readonly io: Io; readonly controller: Pick<Controller, "image"> };
@@ -20,6 +21,13 @@ export class NodeRequests {
 
   canReach(node: NodeId): boolean {
     return this.#outgoing.canReach(node);
+  }
+
+  /** Reduces a list of APIs to the versions that this node can forward to every other node (decision 79). */
+  forwardable(apis: ApiVersionsResponse["apiKeys"]): ApiVersionsResponse["apiKeys"] {
+    return apis
+      .map((api) => splitOf(api.apiKey) === null ? api : { ...api, maxVersion: this.#outgoing.commonVersion(api.apiKey, api.maxVersion) })
+      .filter(({ minVersion, maxVersion }) => minVersion <= maxVersion);
   }
 
   /** Sends a request and waits for the response. @throws {IoFailed} if the node cannot be reached. @throws {DeadlineExceeded} */

@@ -1,6 +1,7 @@
 /**
  * ApiVersions, versions 0-5: the APIs and versions that this broker supports.
  * - The list is derived from the handlers. Produce is advertised from version 0, because librdkafka requires it.
+ * - During an upgrade, a forwarding listener lists only the versions that the other nodes serve too.
  * - The response to an unsupported version is UNSUPPORTED_VERSION with the whole list, in version 0, so that the client can choose another
  *   version.
  * - Clients send the name and version of their software (v3). For an invalid name or version, the error is INVALID_REQUEST.
@@ -58,7 +59,8 @@ export function apiVersions(handlers: () => readonly AnyHandler[]): Handler<ApiV
       if (clusterId !== null && (clusterId !== image.clusterId || nodeId !== visibleNodeId(image, services.nodeId, connection))) {
         return failure("REBOOTSTRAP_REQUIRED");
       }
-      return { errorCode: errorCode("NONE"), apiKeys: supported(), ...features(image, apiVersion) };
+      const apiKeys = connection.onlyBroker === null ? supported() : services.nodeRequests?.forwardable(supported()) ?? supported();
+      return { errorCode: errorCode("NONE"), apiKeys, ...features(image, apiVersion) };
     },
 
     unsupportedVersion: () => ({ errorCode: errorCode("UNSUPPORTED_VERSION"), apiKeys: supported() }),

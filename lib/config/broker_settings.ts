@@ -29,6 +29,7 @@ const HOUR = 3_600_000;
 const RACK_AWARE = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 const live = { live: true };
 const own = { own: true } as const;
+const nullIfUnset = { nullIfUnset: true } as const;
 const bounded = { kafka: "has no limit by default (2147483647)" };
 
 const identity = [
@@ -116,7 +117,7 @@ const identity = [
     "How long all nodes must have run a newer version before the version level rises. Until then, nodes can go back. The longest value of any node counts; -1 means never",
     own,
   ),
-  text("broker.rack", "", "Rack of this broker. Consumers with the same client.rack read from its replicas"),
+  text("broker.rack", "", "Rack of this broker. Consumers with the same client.rack read from its replicas", nullIfUnset),
   text(
     "replica.selector.class",
     RACK_AWARE,
@@ -306,19 +307,22 @@ const logs = [
   double("log.cleaner.min.cleanable.ratio", 0.5, "Default of min.cleanable.dirty.ratio", { min: 0, max: 1, ...live }),
   durationMs("log.cleaner.min.compaction.lag.ms", 0, "Default of min.compaction.lag.ms", live),
   long("log.retention.bytes", -1, "Default of retention.bytes", live),
-  limit("log.retention.ms", 7 * 24 * HOUR, "Default of retention.ms", live),
-  int("log.retention.minutes", 7 * 24 * 60, "Default of retention.ms in minutes, if log.retention.ms is not set", { min: -1 }),
+  limit("log.retention.ms", 7 * 24 * HOUR, "Default of retention.ms", { ...live, ...nullIfUnset }),
+  int("log.retention.minutes", 7 * 24 * 60, "Default of retention.ms in minutes, if log.retention.ms is not set", {
+    min: -1,
+    ...nullIfUnset,
+  }),
   int("log.retention.hours", 7 * 24, "Default of retention.ms in hours, if neither log.retention.ms nor log.retention.minutes is set", {
     min: -1,
   }),
   int("log.segment.bytes", 1_073_741_824, "Default of segment.bytes", { min: 1_048_576, ...live }),
-  durationMs("log.roll.ms", 7 * 24 * HOUR, "Default of segment.ms", { min: 1, ...live }),
+  durationMs("log.roll.ms", 7 * 24 * HOUR, "Default of segment.ms", { min: 1, ...live, ...nullIfUnset }),
   positive("log.roll.hours", 7 * 24, "Default of segment.ms in hours, if log.roll.ms is not set"),
   int("compression.gzip.level", -1, "Default of compression.gzip.level", { ...GZIP_LEVEL, ...live }),
   int("compression.lz4.level", 9, "Default of compression.lz4.level", { ...LZ4_LEVEL, ...live }),
   int("compression.zstd.level", 3, "Default of compression.zstd.level", { ...ZSTD_LEVEL, ...live }),
   long("log.flush.interval.messages", INT64_MAX, "Default of flush.messages", { ...SYNCED, min: 1, max: INT64_MAX, ...live }),
-  long("log.flush.interval.ms", INT64_MAX, "Default of flush.ms", { ...SYNCED, max: INT64_MAX, ...live }),
+  long("log.flush.interval.ms", INT64_MAX, "Default of flush.ms", { ...SYNCED, max: INT64_MAX, ...live, ...nullIfUnset }),
   long("log.flush.scheduler.interval.ms", INT64_MAX, "Default of flush.ms, if log.flush.interval.ms is not set", {
     ...SYNCED,
     max: INT64_MAX,
@@ -329,7 +333,7 @@ const logs = [
   flag("log.preallocate", false, "Default of preallocate", { ...GROWING_FILES, ...live }),
   limit("log.remote.copy.lag.bytes", -1, "Default of remote.copy.lag.bytes", { ...NO_REMOTE_STORAGE, ...live }),
   limit("log.remote.copy.lag.ms", 0, "Default of remote.copy.lag.ms", { ...NO_REMOTE_STORAGE, ...live }),
-  long("log.roll.jitter.ms", 0, "Default of segment.jitter.ms", { ...NO_JITTER, ...live }),
+  long("log.roll.jitter.ms", 0, "Default of segment.jitter.ms", { ...NO_JITTER, ...live, ...nullIfUnset }),
   int("log.roll.jitter.hours", 0, "Default of segment.jitter.ms in hours, if log.roll.jitter.ms is not set", { ...NO_JITTER, min: 0 }),
   flag("unclean.leader.election.enable", false, "Default of unclean.leader.election.enable", { ...CLEAN_ELECTION, ...live }),
   durationMs("log.retention.check.interval.ms", 300_000, "Time between two checks for segments to delete by retention", { min: 1 }),

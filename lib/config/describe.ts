@@ -1,13 +1,13 @@
 /** Builds the entries of a DescribeConfigs response: each setting's value, source, synonyms, type and documentation (KIP-226, KIP-569). */
 import { defaultMinInSync, effectiveMinInSync, MIN_IN_SYNC_CONFIG } from "../protocol/mod.ts";
 import type { ConfigResourceType, TopicImage } from "../state/metadata/image.ts";
-import { SETTINGS_OF } from "./names.ts";
+import { SETTINGS_OF, topicSettingByName } from "./names.ts";
 import type { ConfigSource, NodeSettings, SourcedValue } from "./node_settings.ts";
 import { acceptedForm, type ConfigType, formatValue, normalizeValue, type Setting, withoutUrlSecrets } from "./setting.ts";
 
 export interface ConfigRow {
   readonly name: string;
-  /** Null if the setting is sensitive. */
+  /** Null if the setting is sensitive, or has neither a value nor a default. */
   readonly value: string | null;
   readonly source: ConfigSource;
   readonly type: ConfigType;
@@ -48,12 +48,15 @@ export function describeTopicConfigs({ configs, partitions }: TopicImage, settin
 function row(setting: Setting, readOnly: boolean, sources: readonly SourcedValue[]): ConfigRow {
   // Backups copy the values that were set through an API, so these must stay complete.
   const shown = ({ value, source }: SourcedValue) => source === "static-broker" ? withoutUrlSecrets(value) : value;
-  const synonyms = sources.map((one) => ({ ...one, value: setting.sensitive ? "" : normalizeValue(setting, shown(one)) }));
+  const synonyms = sources.filter(({ source }) => source !== "default" || !setting.nullIfUnset).map((one) => ({
+    ...one,
+    value: setting.sensitive ? "" : normalizeValue(setting, shown(one)),
+  }));
   const [effective] = synonyms;
   const { name, type, doc, sensitive = false, noEffect = null } = setting;
   return {
     name,
-    value: sensitive ? null : effective?.value ?? formatValue(setting.default),
+    value: sensitive ? null : effective?.value ?? (setting.nullIfUnset ? null : formatValue(setting.default)),
     source: effective?.source ?? "default",
     type,
     readOnly,
@@ -65,6 +68,7 @@ function row(setting: Setting, readOnly: boolean, sources: readonly SourcedValue
 }
 
 interface ConfiguredRow {
+  readonly name: string;
   readonly value: string | null;
   readonly source: string;
   readonly synonyms: readonly { readonly value: string | null; readonly source: string }[];
@@ -74,8 +78,12 @@ interface ConfiguredRow {
  * Returns whether a setting has its default value. Also true for a cluster-wide override that equals the default, such as the one that
  * Apache Kafka creates for `min.insync.replicas`.
  */
-export const isDefault = ({ value, source, synonyms }: ConfiguredRow): boolean =>
-  source === "default" || source === "dynamic-default-broker" && value === synonyms.find((one) => one.source === "default")?.value;
+export function isDefault({ name, value, source, synonyms }: ConfiguredRow): boolean {
+  // In Kafka's protocol, a topic's value also has the source "default" if it comes from a setting such as `log.retention.hours`.
+  const setting = topicSettingByName.get(name);
+  if (source === "default") return setting?.synonyms?.[1] === undefined || value === formatValue(setting.default);
+  return source === "dynamic-default-broker" && value === synonyms.find((one) => one.source === "default")?.value;
+}
 
 const NO_EFFECT = "No effect in Barnabas: ";
 

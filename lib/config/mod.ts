@@ -4,6 +4,7 @@ export { checkConfig, checkConfigs, listDefault, unknownSetting } from "./check.
 export { clusterIdOf } from "./cluster_id.ts";
 export { CLEANUP_SETTINGS, cleanupDefaults, type EffectiveSettings, effectiveSettings, lossOfSettings } from "./data_loss.ts";
 export { type ConfigRow, describeConfigs, describeTopicConfigs, isDefault, noEffectIn } from "./describe.ts";
+export { kafkaRows } from "./kafka_rows.ts";
 export { checkGroupConfigs } from "./group_limits.ts";
 export { clientMetricsSettings, groupSettings } from "./group_settings.ts";
 export { explainSettings, explainUnknown, type Explanation, PRECEDENCE } from "./explain.ts";

@@ -43,6 +43,8 @@ export interface Setting<T extends SettingValue = SettingValue> {
   readonly noEffect?: string;
   /** True if DescribeConfigs returns the setting only when it has been set explicitly. */
   readonly hidden?: true;
+  /** True if DescribeConfigs returns null while the setting is not set, because it has no default in Apache Kafka. */
+  readonly nullIfUnset?: true;
   /** Flag of `serve` for this setting, without the dashes. */
   readonly flag?: string;
   /** Other accepted names. The setting's own name has precedence. */

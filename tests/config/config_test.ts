@@ -50,15 +50,13 @@ describe("broker settings beside those of Apache Kafka 4.4.0", () => {
   const OF_AUTHORIZER = new Set(["super.users", "allow.everyone.if.no.acl.found"]);
   /** Kafka accepts these only as dynamic settings, and does not list them until they are set. */
   const ONLY_DYNAMIC = /^((leader|follower)\.replication\.throttled\.rate|replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second)$/;
-  /** Settings without a default in Kafka, where the setting with a larger unit applies. Barnabas shows the effective value as their default. */
-  const FINER = new Set(["log.retention.ms", "log.retention.minutes", "log.roll.ms", "log.roll.jitter.ms", "log.flush.interval.ms"]);
 
   for (const setting of brokerSettings as readonly Setting[]) {
     test(`"${setting.name}" exists in Kafka or is marked as own, and a different default is documented`, () => {
       const theirs = kafka.get(setting.name);
       expect(theirs === undefined && !OF_AUTHORIZER.has(setting.name) && !ONLY_DYNAMIC.test(setting.name)).toBe(setting.own === true);
-      if (theirs === undefined || setting.kafka !== undefined || FINER.has(setting.name)) return;
-      expect(formatValue(setting.default)).toBe(theirs.value);
+      if (theirs === undefined || setting.kafka !== undefined) return;
+      expect(setting.nullIfUnset ? "" : formatValue(setting.default)).toBe(theirs.value);
     });
   }
   test("every broker setting of Kafka is supported, an alias, or listed as unsupported", () => {

@@ -4,7 +4,7 @@
  * - If the number of partitions or replicas is -1, the broker uses its default (KIP-464). Responses contain these two numbers and all
  *   configs (v5, KIP-525), and the topic id (v7).
  */
-import { CONFIG_SOURCE_CODES, describeTopicConfigs } from "../../config/mod.ts";
+import { CONFIG_SOURCE_CODES, describeTopicConfigs, kafkaRows } from "../../config/mod.ts";
 import {
   CreateTopics,
   type CreateTopicsRequest,
@@ -65,7 +65,9 @@ function describeOnce({ nodeSettings }: RequestContext["services"]): ConfigsOf {
     const key = JSON.stringify([topic.partitions[0]!.replicas.length, ...topic.configs]);
     const known = described.get(key);
     if (known !== undefined) return known;
-    const rows = describeTopicConfigs(topic, nodeSettings).map(({ name, value, readOnly, source, sensitive }) => ({
+    const rows = kafkaRows("topic", describeTopicConfigs(topic, nodeSettings), nodeSettings).map((
+      { name, value, readOnly, source, sensitive },
+    ) => ({
       name,
       value,
       readOnly,

@@ -6,7 +6,7 @@
  * Not supported: broker loggers, because log levels are fixed at startup. The error is INVALID_REQUEST.
  */
 import { nextTurn } from "../../io/mod.ts";
-import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow } from "../../config/mod.ts";
+import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, kafkaRows } from "../../config/mod.ts";
 import {
   DescribeConfigs,
   type DescribeConfigsRequest,
@@ -58,8 +58,10 @@ export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsRe
 
 function describe({ resourceType: code, resourceName: name }: Resource, services: RequestContext["services"]): Row<readonly ConfigRow[]> {
   const type = resourceType(code);
-  if (type !== null) return settingsOf(type, name, services);
-  return refused("INVALID_REQUEST", `Cannot describe "${name}": resource type ${code} is not supported`);
+  if (type === null) return refused("INVALID_REQUEST", `Cannot describe "${name}": resource type ${code} is not supported`);
+  const rows = settingsOf(type, name, services);
+  // The rows for all brokers have only the values that were set for them.
+  return rows.ok && name !== "" ? { ok: true, value: kafkaRows(type, rows.value, services.nodeSettings) } : rows;
 }
 
 function result(

@@ -5,6 +5,7 @@ import { createTopics } from "../../../lib/broker/handlers/create_topics.ts";
 import { describeConfigs } from "../../../lib/broker/handlers/describe_configs.ts";
 import { incrementalAlterConfigs } from "../../../lib/broker/handlers/incremental_alter_configs.ts";
 import { listConfigResources } from "../../../lib/broker/handlers/list_config_resources.ts";
+import { NodeSettings } from "../../../lib/config/mod.ts";
 import { type DescribeConfigsResponse, errorCode } from "../../../lib/protocol/mod.ts";
 import { topic } from "../../controller/fixture.ts";
 import { type HandlerFixture, startBroker } from "./metadata_fixture.ts";
@@ -243,7 +244,6 @@ describe("describeConfigs", () => {
       expect(row).toMatchObject({ name: "retention.ms", value: "7", configSource: 1, readOnly: false, isSensitive: false });
       expect(row!.synonyms.map(({ name, value, source }) => [name, value, source])).toEqual([
         ["retention.ms", "7", 1],
-        ["log.retention.ms", "604800000", 5],
       ]);
       if (version >= 3) expect(row).toMatchObject({ configType: 5, documentation: expect.stringContaining("-1 is never") });
     }
@@ -252,6 +252,41 @@ describe("describeConfigs", () => {
     expect(quiet!.configs.length).toBeGreaterThan(25);
     expect((await show(broker, TOPIC, "a", [])).configs).toHaveLength(quiet!.configs.length);
     expect(quiet!.configs.every((row) => row.synonyms.length === 0 && row.documentation === null)).toBe(true);
+  });
+
+  test("returns settings with several units or names like Apache Kafka", async () => {
+    const broker = await startBroker({}, new NodeSettings(new Map([["log.retention.hours", "1"], ["node.id", "1"]])));
+    const topics = [create("plain"), create("own", { configs: [{ name: "retention.ms", value: "5" }] })];
+    const created = await broker.ask(createTopics, 7, { topics, timeoutMs: 1_000 });
+    expect(created.topics[0]!.configs!.find(({ name }) => name === "retention.ms")).toMatchObject({ value: "3600000", configSource: 5 });
+    const shown = async (type: number, resource: string, name: string) => {
+      const { value, configSource, synonyms } = (await show(broker, type, resource, [name])).configs[0]!;
+      return [value, configSource, ...synonyms!.map((one) => `${one.name}=${one.value} ${one.source}`)];
+    };
+    for (
+      const name of [
+        "log.retention.ms",
+        "log.retention.minutes",
+        "log.roll.ms",
+        "log.roll.jitter.ms",
+        "log.flush.interval.ms",
+        "broker.rack",
+      ]
+    ) {
+      expect(await shown(BROKER, "1", name), name).toEqual([null, 5]);
+    }
+    const hours = ["log.retention.hours=1 4", "log.retention.hours=168 5"];
+    expect(await shown(BROKER, "1", "log.retention.hours")).toEqual(["1", 4, ...hours]);
+    expect(await shown(BROKER, "1", "broker.id")).toEqual(["1", 4, "broker.id=1 4", "broker.id=1 5"]);
+    expect(await shown(BROKER, "1", "log.dir")).toEqual(["./data", 5, "log.dir=./data 5"]);
+    expect(await shown(TOPIC, "plain", "retention.ms")).toEqual(["3600000", 5]);
+    // Kafka lacks the last synonym.
+    expect(await shown(TOPIC, "own", "retention.ms")).toEqual(["5", 1, "retention.ms=5 1", "log.retention.ms=3600000 4"]);
+
+    await alter(broker, BROKER, "", [set("log.retention.ms", "9")]);
+    expect(await shown(BROKER, "1", "log.retention.ms")).toEqual(["9", 3, "log.retention.ms=9 3", ...hours]);
+    expect(await shown(TOPIC, "plain", "retention.ms")).toEqual(["9", 3, "log.retention.ms=9 3", ...hours]);
+    expect(await shown(TOPIC, "own", "retention.ms")).toEqual(["5", 1, "retention.ms=5 1", "log.retention.ms=9 3", ...hours]);
   });
 
   test("returns errors for unknown resources and types", async () => {

@@ -21,8 +21,7 @@ export interface HandlerFixture extends Fixture {
 
 const endpoint = (listener: string, port: number) => ({ listener, host: "broker.test", port, securityProtocol: "PLAINTEXT" as const });
 
-export async function startBroker(settings: Record<string, unknown> = {}): Promise<HandlerFixture> {
-  const nodeSettings = new NodeSettings();
+export async function startBroker(settings: Record<string, unknown> = {}, nodeSettings = new NodeSettings()): Promise<HandlerFixture> {
   const fixture = await start(undefined, { rules: metadataRules(nodeSettings) });
   const { controller, io, soon } = fixture;
   const endpoints = [endpoint("PLAINTEXT", 9092), endpoint("OUTSIDE", 19092)];

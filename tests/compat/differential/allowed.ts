@@ -79,7 +79,7 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${SETTINGS}: settings of features that Kafka does not have`,
   },
   {
-    where: /^DescribeConfigs .*: broker.* configs (log\.dirs|listeners|advertised\.listeners|listener\.security\.protocol\.map) /,
+    where: /^DescribeConfigs .*: broker.* configs (log\.dirs?|listeners|advertised\.listeners|listener\.security\.protocol\.map) /,
     reason: "each node has its own directory and addresses",
   },
   {
@@ -112,12 +112,7 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${SETTINGS}: Barnabas needs a restart to change it`,
   },
   {
-    where:
-      /^DescribeConfigs .* (log\.retention\.(ms|minutes|hours)|retention\.ms|log\.roll\.(jitter\.)?ms|segment\.(jitter\.)?ms|(log\.)?flush\.(interval\.)?ms) (value|synonyms)/,
-    reason: `${SETTINGS}: Barnabas returns a value in milliseconds, Kafka only has a default for the setting in hours or minutes`,
-  },
-  {
-    where: /^DescribeConfigs .* (broker\.rack (value|synonyms broker\.rack)|node\.id synonyms node\.id again 1)$/,
+    where: /^DescribeConfigs .* (node|broker)\.id synonyms \S+ again 1( value)?$/,
     reason: `${SETTINGS}: it has a default in Barnabas`,
   },
   {

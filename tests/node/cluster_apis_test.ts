@@ -163,6 +163,21 @@ test("every replica describes the producers of its partition", async () => {
   expect(described).toEqual([["NONE", [7]], ["NONE", [7]], ["NOT_LEADER_OR_FOLLOWER", []]]);
 });
 
+test("a follower serves a fetch with the replica id of debugging tools", async () => {
+  const { topicId } = (await ask(1, CreateTopics, { topics: [topicOf("compared", [1, 2])], timeoutMs: 10_000 })).topics[0]!;
+  await ask(1, Produce, {
+    acks: -1,
+    timeoutMs: 10_000,
+    topicData: [{ name: "", topicId, partitionData: [{ index: 0, records: batch(1) }] }],
+  });
+  const topics = [{ topic: "compared", topicId, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1_000 }] }];
+  const request = { maxWaitMs: 30_000, minBytes: 1, topics };
+  for (const [version, id] of [[12, { replicaId: -2 }], [18, { replicaState: { replicaId: -2, replicaEpoch: -1 } }]] as const) {
+    const [row] = (await ask(2, Fetch, { ...request, ...id }, version)).responses[0]!.partitions;
+    expect([row!.errorCode, row!.highWatermark, row!.records?.length]).toEqual([0, 1, batch(1).length]);
+  }
+});
+
 test("all nodes together assign each producer id once", async () => {
   const ids = await Promise.all(
     [1, 2, 3, 1, 2, 3].map((node) => ask(node, InitProducerId, { transactionalId: null, transactionTimeoutMs: 1_000 })),

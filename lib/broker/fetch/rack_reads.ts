@@ -36,10 +36,7 @@ export class RackReads {
 
   /** Separates the partitions that this node reads from those for which it names a follower. */
   route(all: readonly FetchCandidate[]): { readonly candidates: readonly FetchCandidate[]; readonly redirected: readonly FetchRow[] } {
-    if (this.#isNear) {
-      for (const { partition } of all) if (!partition.isLeader) partition.consumerFetched();
-      return { candidates: all.map((candidate) => ({ ...candidate, allowsFollower: true })), redirected: [] };
-    }
+    if (this.#isNear) return { candidates: allowingFollowers(all), redirected: [] };
     const { settings, controller } = this.#context.services;
     // Followers of an older version do not serve consumers.
     if (settings.replicaSelectorClass === "" || versionLevel(controller.image) < VERSION_LEVELS.elastic) {
@@ -94,6 +91,12 @@ export class RackReads {
     known.set(partition, { at, fetchOffset });
     return near[partition.partition % near.length];
   }
+}
+
+/** Lets the in-sync followers among the candidates serve the fetch, and tells them that a consumer reads. */
+export function allowingFollowers(candidates: readonly FetchCandidate[]): readonly FetchCandidate[] {
+  for (const { partition } of candidates) if (!partition.isLeader) partition.consumerFetched();
+  return candidates.map((candidate) => ({ ...candidate, allowsFollower: true }));
 }
 
 const redirectRow = (target: FetchTarget, node: number): FetchRow => ({ ...errorRow(target, "NONE"), error: null, preferredReplica: node });

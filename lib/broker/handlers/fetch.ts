@@ -7,6 +7,7 @@
  * - `max_bytes` limits the response and `partition_max_bytes` each partition, but the first batch is always whole (KIP-74).
  * - Errors include the current leader (KIP-951). `lastFetchedEpoch` detects diverging logs (KIP-595).
  * - Clients cannot read as a replica: followers get their records over the connections between nodes (lib/replication).
+ * - With the replica id -2, a tool such as `kafka-replica-verification` also reads from in-sync followers.
  * - A consumer that names its rack reads from an in-sync replica there (KIP-392, `fetch/rack_reads.ts`).
  */
 import { type Deadline, narrow } from "../../io/mod.ts";
@@ -37,7 +38,7 @@ import {
   WITHOUT_RECORDS,
 } from "../fetch/fetch_read.ts";
 import type { FetchTarget, SessionRequest } from "../fetch/fetch_session.ts";
-import { RackReads } from "../fetch/rack_reads.ts";
+import { allowingFollowers, RackReads } from "../fetch/rack_reads.ts";
 import { checkedByHandler, topicDenial } from "../security/access/rules.ts";
 import { GRANT_BYTES_MIN } from "../fetch/fetch_budget.ts";
 import { ELEMENT_BYTES, handler, type RequestContext } from "../handler.ts";
@@ -53,6 +54,8 @@ const WAIT_MS_MAX = 10 * 60_000;
 const BATCH_RESERVATION_BYTES_MAX = 8 * 1024 * 1024;
 /** A longer request reads each partition only once. A reader of one topic could otherwise cause any number of reads. */
 const REPEATED_TARGETS_MAX = 1_000;
+/** The replica id of tools that compare replicas. */
+const DEBUGGING_ID = -2;
 
 export const fetch = handler<FetchRequest, FetchResponse>({
   api: Fetch,
@@ -74,7 +77,9 @@ export const fetch = handler<FetchRequest, FetchResponse>({
     // With a session, a short request can stand for many partitions.
     context.holds?.(fetch.targets.length * ELEMENT_BYTES);
     const { permitted, denied } = authorizeTargets(fetch.targets, context);
-    const { candidates: local, unknown } = resolve(permitted, byId, services);
+    const { candidates: hosted, unknown } = resolve(permitted, byId, services);
+    const isDebugging = request.replicaId === DEBUGGING_ID || request.replicaState.replicaId === DEBUGGING_ID;
+    const local = isDebugging ? allowingFollowers(hosted) : hosted;
     const racks = RackReads.of(request.rackId, context);
     const { candidates, redirected } = racks?.route(local) ?? { candidates: local, redirected: [] };
     // As in Kafka, the client learns at once that another node leads a partition. Unknown topics do not end the wait.

@@ -156,6 +156,11 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${GROUPS}: one error code for invalid values of client metrics`,
   },
   {
+    where: /^IncrementalAlterConfigs .*: streams\.rack\.aware\.assignment\.tags responses 32:value "delete,delete" errorCode$/,
+    barnabas: /^0$/,
+    reason: `${GROUPS}: a list of tags may repeat a tag`,
+  },
+  {
     where: /^CreateTopics .*: internal\.segment\.bytes topics v(-|0 )/,
     kafka: /^0$/,
     barnabas: /^40$/,
@@ -307,7 +312,7 @@ export const ORDERLESS: readonly Orderless[] = [
   { where: /^(JoinGroup|DescribeGroups) .* members order$/, reason: "a hash map of random ids" },
   { where: /^(DescribeGroups|DeleteGroups|ListGroups) .* (groups|results) order$/, reason: "grouped by coordinator, each with a hash map" },
   { where: /^ApiVersions .*Features order$/, reason: "a hash map" },
-  { where: /^AddPartitionsToTxn .* order$/, reason: "failed partitions, then the others" },
+  { where: /^(AddPartitionsToTxn|TxnOffsetCommit) .* order$/, reason: "failed partitions, then the others" },
   { where: /^DescribeTransactions .* topics order$/, reason: "a hash map" },
   { where: /^ListTransactions .* transactionStates order$/, reason: "a hash map" },
 ];

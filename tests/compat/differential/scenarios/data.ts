@@ -344,4 +344,16 @@ export async function offsets(peer: Peer): Promise<void> {
   });
 }
 
-export const scenarios = { produce, idempotence, fetch, fetchSessions, offsets };
+async function decompressedSize(peer: Peer): Promise<void> {
+  // A record of `batch` has 15 bytes with the key "k", and 16 with "kk".
+  for (const codec of ["producer", "lz4", "uncompressed"]) {
+    const topic = await target(peer, `inflated-${codec}`, 1, [["max.decompressed.message.bytes", "15"], ["compression.type", codec]]);
+    for (const compression of ["none", "gzip"] as const) {
+      for (const key of ["k", "kk"]) {
+        await peer.ask(`${topic.name}, ${compression}, key ${key}`, Produce, 13, produceTo(topic, batch({ count: 3, key, compression })));
+      }
+    }
+  }
+}
+
+export const scenarios = { produce, decompressedSize, idempotence, fetch, fetchSessions, offsets };

@@ -10,7 +10,7 @@ import { mustRun, run, type RunOptions } from "../support/process.ts";
 
 const classes = {
   topics: "org.apache.kafka.tools.TopicCommand",
-  configs: "kafka.admin.ConfigCommand",
+  configs: "org.apache.kafka.tools.ConfigCommand",
   groups: "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
   offsets: "org.apache.kafka.tools.GetOffsetShell",
   producer: "org.apache.kafka.tools.ConsoleProducer",

@@ -2,7 +2,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.util.*;
-import org.apache.kafka.common.utils.Exit;
+import org.apache.kafka.common.utils.internals.Exit;
 
 /**
  * Runs several of Kafka's tools in one process, which saves the start of a JVM for each. Reads a JSON list of command lines, each of which starts

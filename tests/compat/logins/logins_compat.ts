@@ -249,7 +249,7 @@ async function administer(users: readonly string[]) {
   );
   const connect = ["--bootstrap-server", address.LOGIN, "--command-config", file("admin.properties")];
   const acls = (flags: string) => ["org.apache.kafka.tools.AclCommand", ...connect, ...flags.split(" ")];
-  const configs = (flags: string) => ["kafka.admin.ConfigCommand", ...connect, "--entity-type", "users", ...flags.split(" ")];
+  const configs = (flags: string) => ["org.apache.kafka.tools.ConfigCommand", ...connect, "--entity-type", "users", ...flags.split(" ")];
   const alter = (user: string, flags: string) => configs(`--alter --entity-name ${user} ${flags}`);
   const denial = "--deny-principal User:leaver --deny-host 10.0.0.1 --operation Read --topic *";
   const lists = [configs("--describe"), acls("--list")];

@@ -24,9 +24,9 @@ function topicRow(row: ConfigRow, settings: NodeSettings): ConfigRow {
   if (names === undefined) return row;
   const inherited = synonymsOf(names, settings);
   if (row.source !== "topic") return { ...row, source: inherited[0]?.source ?? "default", synonyms: inherited };
-  // Unlike Kafka, list a value that comes from a larger unit. Without it, a client cannot tell that removing the override deletes records.
+  // Unlike Kafka, always list the inherited value. Without it, a client cannot tell whether removing the override deletes records.
   const [own, next] = row.synonyms;
-  const converted = inherited.length === 0 && next?.source === "static-broker" ? [{ ...next, name: names[0]! }] : [];
+  const converted = inherited.length === 0 ? [{ ...next!, name: names[0]! }] : [];
   return { ...row, synonyms: [own!, ...inherited, ...converted] };
 }
 

@@ -125,14 +125,17 @@ describe("barnabas topic", () => {
       describeConfigs: async () => [
         ok([
           { name: "retention.ms", value: "5", source: "topic" as const, ...config },
-          { name: "segment.ms", value: "9", source: "default" as const, ...config },
+          { name: "segment.bytes", value: "9", source: "default" as const, ...config },
+          { name: "flush.ms", value: "9223372036854775807", source: "default" as const, ...config },
+          // Brokers report this source also for a value that comes from log.roll.hours.
+          { name: "segment.ms", value: "3600000", source: "default" as const, ...config },
         ]),
       ],
     };
     // Brokers that do not support DescribeTopicPartitions.
     const cluster = { versionOf: async () => null };
     const ended = await runWith({ admin, cluster }, "topic", "describe", "orders", "nope");
-    expect(ended.out).toContain("Configured  retention.ms=5\n");
+    expect(ended.out).toContain("Configured  retention.ms=5 segment.ms=3600000\n");
     expect(ended.out).toContain("        1       1      0  1,2       1           10   20       10\n");
     expect(ended.out).toContain("Not fully replicated:\n");
     expect(ended.out).toMatch(/^orders-1 +1 +1 +2 +-?$/m);

@@ -21,7 +21,7 @@ test("a connection sends client name and version, and uses the newest common API
   await using cluster = open(broker, { clientId: "test client" });
   await listGroups(cluster);
   const [first] = broker.of(ApiVersions);
-  expect(first).toMatchObject({ version: 4, clientId: "test client", request: { clientSoftwareName: "barnabas" } });
+  expect(first).toMatchObject({ version: 5, clientId: "test client", request: { clientSoftwareName: "barnabas" } });
   expect(first!.request.clientSoftwareVersion).toMatch(/^\d+\.\d+\.\d+/);
   expect(broker.of(ListGroups)[0]!.version).toBe(ListGroups.maxVersion);
 });

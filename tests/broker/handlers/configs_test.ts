@@ -244,6 +244,7 @@ describe("describeConfigs", () => {
       expect(row).toMatchObject({ name: "retention.ms", value: "7", configSource: 1, readOnly: false, isSensitive: false });
       expect(row!.synonyms.map(({ name, value, source }) => [name, value, source])).toEqual([
         ["retention.ms", "7", 1],
+        ["log.retention.ms", "604800000", 5],
       ]);
       if (version >= 3) expect(row).toMatchObject({ configType: 5, documentation: expect.stringContaining("-1 is never") });
     }

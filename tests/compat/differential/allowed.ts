@@ -112,6 +112,11 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${SETTINGS}: Barnabas needs a restart to change it`,
   },
   {
+    where: /^DescribeConfigs .* results 2:\S+ configs (retention|segment|segment\.jitter|flush)\.ms synonyms log\.\S+\.ms$/,
+    kafka: ABSENT,
+    reason: `${SETTINGS}: a topic with a value of its own also lists the inherited one`,
+  },
+  {
     where: /^DescribeConfigs .* (node|broker)\.id synonyms \S+ again 1( value)?$/,
     reason: `${SETTINGS}: it has a default in Barnabas`,
   },

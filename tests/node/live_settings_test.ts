@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { brokerSettings, type Setting } from "../../lib/config/mod.ts";
 import { nextTurn } from "../../lib/io/mod.ts";
-import { compressionOf, IncrementalAlterConfigs, readBatchHeader } from "../../lib/protocol/mod.ts";
+import { compressionOf, encodeBatch, errorName, IncrementalAlterConfigs, Produce, readBatchHeader } from "../../lib/protocol/mod.ts";
 import type { LocalPartition } from "../../lib/replication/partition/partition.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import type { NodeStorage } from "../../lib/storage/node_storage.ts";
@@ -52,6 +52,13 @@ class Running implements AsyncDisposable {
 
   produce(topic: string, ...records: readonly (FixtureRecord | string)[]): Promise<unknown> {
     return this.broker.produce(topic, records);
+  }
+
+  /** Sends a batch as it is. Returns the name of the error. */
+  async produceBatch(topic: string, records: Uint8Array): Promise<string> {
+    const topicData = [{ name: topic, topicId: this.partition(topic).topicId, partitionData: [{ index: 0, records }] }];
+    const { responses } = await this.#client.call(Produce, { acks: -1, timeoutMs: 10_000, topicData });
+    return errorName(responses[0]!.partitionResponses[0]!.errorCode);
   }
 
   /** Writes one record per batch, so that each can start a segment. */
@@ -172,6 +179,13 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
     expect(await node.error(node.produce("orders", "a".repeat(2_000)))).toBeNull();
     await node.set("message.max.bytes", "1000");
     expect(await node.error(node.produce("orders", "a".repeat(2_000)))).toBe("MESSAGE_TOO_LARGE");
+  },
+  async "max.decompressed.message.bytes"() {
+    await using node = await Running.start({ orders: {} });
+    const records = encodeBatch({ compression: "gzip", records: [{ key: null, value: new Uint8Array(2_000), timestamp: Date.now() }] });
+    expect(await node.produceBatch("orders", records)).toBe("NONE");
+    await node.set("max.decompressed.message.bytes", "1000");
+    expect(await node.produceBatch("orders", records)).toBe("INVALID_RECORD");
   },
   async "log.message.timestamp.type"() {
     await using node = await Running.start({ orders: {} });

@@ -8,6 +8,7 @@ const node = (id: number, minVersion: number, maxVersion: number, voters = [1, 2
   ...NO_ANNOUNCEMENT,
   clusterId: null,
   roundTripMaxMs: 500,
+  apis: [],
   nodeId: id,
   incarnationId: uuidOf(id),
   voters,

@@ -22,12 +22,14 @@ export function kafkaRows(type: ConfigResourceType, rows: readonly ConfigRow[], 
 function topicRow(row: ConfigRow, settings: NodeSettings): ConfigRow {
   const names = UNITS.get(row.name);
   if (names === undefined) return row;
-  const inherited = synonymsOf(names, settings);
+  // The lookup is skipped in the usual case, because a request can describe thousands of topics.
+  const isSet = row.synonyms.some(({ name, source }) => name === names[0] && source !== "default");
+  const inherited = isSet ? synonymsOf(names, settings) : [];
   if (row.source !== "topic") return { ...row, source: inherited[0]?.source ?? "default", synonyms: inherited };
   // Unlike Kafka, always list the inherited value. Without it, a client cannot tell whether removing the override deletes records.
   const [own, next] = row.synonyms;
-  const converted = inherited.length === 0 ? [{ ...next!, name: names[0]! }] : [];
-  return { ...row, synonyms: [own!, ...inherited, ...converted] };
+  const converted = { ...next!, name: names[0]! };
+  return { ...row, synonyms: [own!, ...isSet ? inherited : [converted]] };
 }
 
 function brokerRow(row: ConfigRow, settings: NodeSettings): ConfigRow {

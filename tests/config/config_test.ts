@@ -29,7 +29,7 @@ describe("declared settings", () => {
     });
   }
   test("have Apache Kafka's names, defaults, types and synonyms", () => {
-    const file = join(import.meta.dir, "../golden/config/kafka-4.3.1-topic-configs.tsv");
+    const file = join(import.meta.dir, "../golden/config/kafka-4.4.0-topic-configs.tsv");
     const golden = readFileSync(file, "utf8").trimEnd().split("\n").slice(1).map((line) => line.split("\t"));
     const ours = describeConfigs("topic", none, new NodeSettings());
     expect(ours.map((row) => [row.name, row.value, row.type.toUpperCase()])).toEqual(golden.map((row) => row.slice(0, 3)));
@@ -42,23 +42,21 @@ describe("declared settings", () => {
   });
 });
 
-describe("broker settings beside those of Apache Kafka 4.3.1", () => {
-  const file = join(import.meta.dir, "../golden/config/kafka-4.3.1-broker-configs.tsv");
+describe("broker settings beside those of Apache Kafka 4.4.0", () => {
+  const file = join(import.meta.dir, "../golden/config/kafka-4.4.0-broker-configs.tsv");
   const golden = readFileSync(file, "utf8").trimEnd().split("\n").slice(1).map((line) => line.split("\t") as [string, string, string]);
   const kafka = new Map(golden.map(([name, value, type]) => [name, { value, type }]));
   /** Kafka's authorizer reads these settings itself, so DescribeConfigs does not list them. */
   const OF_AUTHORIZER = new Set(["super.users", "allow.everyone.if.no.acl.found"]);
   /** Kafka accepts these only as dynamic settings, and does not list them until they are set. */
   const ONLY_DYNAMIC = /^((leader|follower)\.replication\.throttled\.rate|replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second)$/;
-  /** Settings without a default in Kafka, where the setting with a larger unit applies. Barnabas shows the effective value as their default. */
-  const FINER = new Set(["log.retention.ms", "log.retention.minutes", "log.roll.ms", "log.roll.jitter.ms", "log.flush.interval.ms"]);
 
   for (const setting of brokerSettings as readonly Setting[]) {
     test(`"${setting.name}" exists in Kafka or is marked as own, and a different default is documented`, () => {
       const theirs = kafka.get(setting.name);
       expect(theirs === undefined && !OF_AUTHORIZER.has(setting.name) && !ONLY_DYNAMIC.test(setting.name)).toBe(setting.own === true);
-      if (theirs === undefined || setting.kafka !== undefined || FINER.has(setting.name)) return;
-      expect(formatValue(setting.default)).toBe(theirs.value);
+      if (theirs === undefined || setting.kafka !== undefined) return;
+      expect(setting.nullIfUnset ? "" : formatValue(setting.default)).toBe(theirs.value);
     });
   }
   test("every broker setting of Kafka is supported, an alias, or listed as unsupported", () => {

@@ -1,14 +1,17 @@
-/** Tests the APIs whose answers depend on other nodes, by asking each node of a cluster. Expected errors are those of Apache Kafka 4.3.1. */
+/** Tests the APIs whose answers depend on other nodes, by asking each node of a cluster. Expected errors are those of Apache Kafka 4.4.0. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   type Api,
+  ApiVersions,
   CreateTopics,
   DeleteRecords,
   DescribeCluster,
   DescribeGroups,
+  DescribeProducers,
   DescribeQuorum,
   DescribeTopicPartitions,
   ElectLeaders,
+  encodeBatch,
   errorName,
   Fetch,
   FindCoordinator,
@@ -147,6 +150,34 @@ test("every node finds the same coordinator, and only that one answers requests 
   }
 });
 
+test("every replica describes the producers of its partition", async () => {
+  const { topicId } = (await ask(1, CreateTopics, { topics: [topicOf("copied", [1, 2])], timeoutMs: 10_000 })).topics[0]!;
+  await cluster.until((image) => image.topics.has("copied"));
+  const records = encodeBatch({ producerId: 7, producerEpoch: 0, baseSequence: 0, records: [{ key: null, value: null, timestamp: 1 }] });
+  await ask(1, Produce, { acks: -1, timeoutMs: 10_000, topicData: [{ name: "", topicId, partitionData: [{ index: 0, records }] }] });
+  const described = [];
+  for (const node of cluster.ids) {
+    const [row] = (await ask(node, DescribeProducers, { topics: [{ name: "copied", partitionIndexes: [0] }] })).topics[0]!.partitions;
+    described.push([errorName(row!.errorCode), row!.activeProducers.map(({ producerId }) => producerId)]);
+  }
+  expect(described).toEqual([["NONE", [7]], ["NONE", [7]], ["NOT_LEADER_OR_FOLLOWER", []]]);
+});
+
+test("a follower serves a fetch with the replica id of debugging tools", async () => {
+  const { topicId } = (await ask(1, CreateTopics, { topics: [topicOf("compared", [1, 2])], timeoutMs: 10_000 })).topics[0]!;
+  await ask(1, Produce, {
+    acks: -1,
+    timeoutMs: 10_000,
+    topicData: [{ name: "", topicId, partitionData: [{ index: 0, records: batch(1) }] }],
+  });
+  const topics = [{ topic: "compared", topicId, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1_000 }] }];
+  const request = { maxWaitMs: 30_000, minBytes: 1, topics };
+  for (const [version, id] of [[12, { replicaId: -2 }], [18, { replicaState: { replicaId: -2, replicaEpoch: -1 } }]] as const) {
+    const [row] = (await ask(2, Fetch, { ...request, ...id }, version)).responses[0]!.partitions;
+    expect([row!.errorCode, row!.highWatermark, row!.records?.length]).toEqual([0, 1, batch(1).length]);
+  }
+});
+
 test("all nodes together assign each producer id once", async () => {
   const ids = await Promise.all(
     [1, 2, 3, 1, 2, 3].map((node) => ask(node, InitProducerId, { transactionalId: null, transactionTimeoutMs: 1_000 })),
@@ -206,4 +237,27 @@ test("a node that stops answers all requests without errors while others take ov
   const partitions = [{ partitionIndex: 0, timestamp: -1 }];
   const listed = await ask(1, ListOffsets, { replicaId: -1, isolationLevel: 0, topics: [{ name: "moving", partitions }] });
   expect(listed.topics[0]!.partitions[0]!.offset).toBeWithin(count, count + 2);
+});
+
+test("ApiVersions asks a client to bootstrap again if it expects another node or cluster", async () => {
+  const own = cluster.node(2).controller.image.clusterId;
+  const errorOf = async (clusterId: string | null, nodeId: number) =>
+    errorName((await ask(2, ApiVersions, { clientSoftwareName: "test", clientSoftwareVersion: "1", clusterId, nodeId })).errorCode);
+  expect([await errorOf(own, 2), await errorOf(null, -1)]).toEqual(["NONE", "NONE"]);
+  expect([await errorOf(own, 1), await errorOf("other", 2)]).toEqual(["REBOOTSTRAP_REQUIRED", "REBOOTSTRAP_REQUIRED"]);
+  expect([await errorOf(own, -1), await errorOf(null, 2)]).toEqual(["INVALID_REQUEST", "INVALID_REQUEST"]);
+});
+
+test("a topic refuses a compressed record above its max.decompressed.message.bytes", async () => {
+  const topics = [{ ...topicOf("limited", [1]), configs: [{ name: "max.decompressed.message.bytes", value: "1000" }] }];
+  const { topicId } = (await ask(1, CreateTopics, { topics, timeoutMs: 10_000 })).topics[0]!;
+  for (const [size, error] of [[900, "NONE"], [1_000, "INVALID_RECORD"]] as const) {
+    const records = encodeBatch({ compression: "gzip", records: [{ key: null, value: new Uint8Array(size), timestamp: 1 }] });
+    const { responses } = await ask(1, Produce, {
+      acks: -1,
+      timeoutMs: 10_000,
+      topicData: [{ name: "", topicId, partitionData: [{ index: 0, records }] }],
+    });
+    expect(errorName(responses[0]!.partitionResponses[0]!.errorCode)).toBe(error);
+  }
 });

@@ -1,4 +1,4 @@
-/** Accepted differences between the responses of Barnabas and Apache Kafka 4.3.1, with their reasons. */
+/** Accepted differences between the responses of Barnabas and Apache Kafka 4.4.0, with their reasons. */
 import type { Difference } from "./compare.ts";
 
 export interface Allowed {
@@ -22,7 +22,8 @@ const KAFKA_FAILS = "Kafka has an internal error (UNKNOWN_SERVER_ERROR, or no re
 const NOT_SERVED: readonly (readonly [keys: readonly number[], feature: string])[] = [
   [[76, 78, 79, 91], "members and offsets of share groups"],
   [[83, 84, 85, 86, 87], "state of share groups, requested only by brokers"],
-  [[88], "members of streams groups"],
+  [[88, 93], "members and topologies of streams groups"],
+  [[94], "UnregisterController, because UnregisterBroker removes any node"],
 ];
 
 export const ALLOWED: readonly Allowed[] = [
@@ -78,7 +79,7 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${SETTINGS}: settings of features that Kafka does not have`,
   },
   {
-    where: /^DescribeConfigs .*: broker.* configs (log\.dirs|listeners|advertised\.listeners|listener\.security\.protocol\.map) /,
+    where: /^DescribeConfigs .*: broker.* configs (log\.dirs?|listeners|advertised\.listeners|listener\.security\.protocol\.map) /,
     reason: "each node has its own directory and addresses",
   },
   {
@@ -111,12 +112,12 @@ export const ALLOWED: readonly Allowed[] = [
     reason: `${SETTINGS}: Barnabas needs a restart to change it`,
   },
   {
-    where:
-      /^DescribeConfigs .* (log\.retention\.(ms|minutes|hours)|retention\.ms|log\.roll\.(jitter\.)?ms|segment\.(jitter\.)?ms|(log\.)?flush\.(interval\.)?ms) (value|synonyms)/,
-    reason: `${SETTINGS}: Barnabas returns a value in milliseconds, Kafka only has a default for the setting in hours or minutes`,
+    where: /^DescribeConfigs .* results 2:\S+ configs (retention|segment|segment\.jitter|flush)\.ms synonyms log\.\S+\.ms$/,
+    kafka: ABSENT,
+    reason: `${SETTINGS}: a topic with a value of its own also lists the inherited one`,
   },
   {
-    where: /^DescribeConfigs .* (broker\.rack (value|synonyms broker\.rack)|node\.id synonyms node\.id again 1)$/,
+    where: /^DescribeConfigs .* (node|broker)\.id synonyms \S+ again 1( value)?$/,
     reason: `${SETTINGS}: it has a default in Barnabas`,
   },
   {
@@ -158,6 +159,11 @@ export const ALLOWED: readonly Allowed[] = [
     kafka: /^40$/,
     barnabas: /^42$/,
     reason: `${GROUPS}: one error code for invalid values of client metrics`,
+  },
+  {
+    where: /^IncrementalAlterConfigs .*: streams\.rack\.aware\.assignment\.tags responses 32:value "delete,delete" errorCode$/,
+    barnabas: /^0$/,
+    reason: `${GROUPS}: a list of tags may repeat a tag`,
   },
   {
     where: /^CreateTopics .*: internal\.segment\.bytes topics v(-|0 )/,
@@ -311,7 +317,7 @@ export const ORDERLESS: readonly Orderless[] = [
   { where: /^(JoinGroup|DescribeGroups) .* members order$/, reason: "a hash map of random ids" },
   { where: /^(DescribeGroups|DeleteGroups|ListGroups) .* (groups|results) order$/, reason: "grouped by coordinator, each with a hash map" },
   { where: /^ApiVersions .*Features order$/, reason: "a hash map" },
-  { where: /^AddPartitionsToTxn .* order$/, reason: "failed partitions, then the others" },
+  { where: /^(AddPartitionsToTxn|TxnOffsetCommit) .* order$/, reason: "failed partitions, then the others" },
   { where: /^DescribeTransactions .* topics order$/, reason: "a hash map" },
   { where: /^ListTransactions .* transactionStates order$/, reason: "a hash map" },
 ];

@@ -1,4 +1,4 @@
-/** Tests the Java client with the command line tools of Apache Kafka 4.3.1. */
+/** Tests the Java client with the command line tools of Apache Kafka 4.4.0. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { mustRun, run, type RunOptions } from "../support/process.ts";
 
 const classes = {
   topics: "org.apache.kafka.tools.TopicCommand",
-  configs: "kafka.admin.ConfigCommand",
+  configs: "org.apache.kafka.tools.ConfigCommand",
   groups: "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
   offsets: "org.apache.kafka.tools.GetOffsetShell",
   producer: "org.apache.kafka.tools.ConsoleProducer",

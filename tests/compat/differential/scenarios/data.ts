@@ -64,7 +64,7 @@ export async function produce(peer: Peer): Promise<void> {
   await peer.every("unknown topic", Produce, () => produceTo({ name: "write-no", id: FOREIGN_ID }, batch()));
   await peer.every("unknown partition", Produce, () => produceTo(topic, batch(), {}, 7));
   await peer.every("negative partition", Produce, () => produceTo(topic, batch(), {}, -1));
-  // No null records: Apache Kafka 4.3.1 fails while logging the error and never responds.
+  // No null records: Apache Kafka 4.4.0 fails while logging the error and never responds.
   await peer.every("empty records", Produce, () => produceTo(topic, new Uint8Array(0)));
   await peer.every("two batches", Produce, () => produceTo(topic, concat(batch(), batch())));
   await peer.every("wrong checksum", Produce, () => produceTo(topic, damaged(70, [1], false)));
@@ -344,4 +344,16 @@ export async function offsets(peer: Peer): Promise<void> {
   });
 }
 
-export const scenarios = { produce, idempotence, fetch, fetchSessions, offsets };
+async function decompressedSize(peer: Peer): Promise<void> {
+  // A record of `batch` has 15 bytes with the key "k", and 16 with "kk".
+  for (const codec of ["producer", "lz4", "uncompressed"]) {
+    const topic = await target(peer, `inflated-${codec}`, 1, [["max.decompressed.message.bytes", "15"], ["compression.type", codec]]);
+    for (const compression of ["none", "gzip"] as const) {
+      for (const key of ["k", "kk"]) {
+        await peer.ask(`${topic.name}, ${compression}, key ${key}`, Produce, 13, produceTo(topic, batch({ count: 3, key, compression })));
+      }
+    }
+  }
+}
+
+export const scenarios = { produce, decompressedSize, idempotence, fetch, fetchSessions, offsets };

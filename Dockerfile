@@ -13,7 +13,7 @@ RUN npm run build
 FROM debian:bookworm-slim
 # Every user id may write to the places for volumes. Only that user can read the files that the broker creates there.
 RUN useradd --system --uid 10001 --home-dir /var/lib/barnabas --no-create-home --shell /usr/sbin/nologin barnabas \
- && install -d -o barnabas -g barnabas -m 1777 /var/lib/barnabas /var/lib/kafka /var/lib/kafka/data \
+ && install -d -o barnabas -g barnabas -m 1777 /var/lib/barnabas /var/lib/barnabas/data /var/lib/kafka /var/lib/kafka/data \
     /var/lib/redpanda /var/lib/redpanda/data /bitnami /bitnami/kafka /bitnami/kafka/data /kafka /tmp/kafka-logs /tmp/kraft-combined-logs
 # The tools that health checks for other images call.
 RUN for directory in /usr/bin /opt/kafka/bin /opt/bitnami/kafka/bin; do \

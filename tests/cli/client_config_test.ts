@@ -134,4 +134,6 @@ test("BARNABAS_DEFAULT_LOGIN gives the login but no address, if its file exists 
   expect(await settingsOf({ env, files })).toEqual({ ...plain, ssl: expect.anything() });
   expect(await settingsOf({ env, files }, "--command-config", "other")).toEqual(plain);
   expect(await settingsOf({ env })).toEqual(plain);
+  expect((await settingsOf({ env, files }, "--bootstrap", "localhost:1")).ssl).toBeObject();
+  expect((await settingsOf({ env, files }, "--bootstrap", "other:1")).ssl).toEqual(plain.ssl);
 });

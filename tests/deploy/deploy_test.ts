@@ -103,9 +103,13 @@ describe("deploy/docker/run with the configuration of other images", () => {
     expect(await echoed(["--secure"], { MOUNTED })).toMatchObject({ code: 78, error: expect.stringContaining("/var/lib/barnabas") });
     expect((await echoed(["--secure", "--secrets", "/secrets"], { MOUNTED })).code).toBe(0);
     expect((await echoed(["--secure"], { MOUNTED: "/var/lib/kafka" })).code).toBe(0);
+    expect((await echoed(["--secure"], { MOUNTED, KAFKA_LOG_DIRS: "/var/lib/barnabas/data" })).code).toBe(0);
+    expect((await echoed(["--secure"], { MOUNTED: "/var/lib/barnabas/data" })).code).toBe(78);
+    expect((await echoed(["--secure", "--data", "/own"], { MOUNTED: "/own" })).code).toBe(78);
   });
   test("makes the user of --add-scram the first user", async () => {
-    const checked = await entry(["--check"], { STORAGE_FORMAT_ARGS: '--add-scram SCRAM-SHA-256=[name="ann",password="a secret"]' });
+    const users = ['SCRAM-SHA-256=[name="ann",password="a secret"]', "'SCRAM-SHA-512=[iterations=8192,password=a secret,name=ann]'"];
+    const checked = await entry(["--check"], { STORAGE_FORMAT_ARGS: users.map((user) => `--add-scram ${user}`).join(" ") });
     expect([checked.code, checked.has("bootstrap.user.name=ann")]).toEqual([0, true]);
   });
   test("advertises the name of the container for an address without a host", async () => {
@@ -127,6 +131,7 @@ describe("deploy/docker/run with the configuration of other images", () => {
     ["redpanda.enable_sasl", ["redpanda", "start", "--set", "redpanda.enable_sasl=true"], {}],
     ["--config", ["redpanda", "start", "--config=x.yaml"], {}],
     ["--add-scram", [], { STORAGE_FORMAT_ARGS: "-S SCRAM-SHA-256=[name=a,password=b] -S SCRAM-SHA-256=[name=c,password=d]" }],
+    ["SCRAM-SHA-512=[name=", [], { STORAGE_FORMAT_ARGS: "-S BOGUS=[name=a,password=b]" }],
     ["HOSTNAME_COMMAND", [], { HOSTNAME_COMMAND: "hostname" }],
   ])("refuses %s", async (name, words, env) => {
     expect(await echoed(words, env)).toMatchObject({ code: 78, out: "", error: expect.stringContaining(name) });

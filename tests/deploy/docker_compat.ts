@@ -47,7 +47,7 @@ describe.skipIf(isSkipped)("with Docker", () => {
     expect(await onHost(WRITE, env)).toMatchObject({ exitCode: 0 });
     expect(await onHost(READ, env)).toMatchObject(RECORD);
     await eventually("health", async () => await docker("inspect", "--format={{.State.Health.Status}}", node.id) === "healthy" || null);
-    expect((await node.exec("stat -c '%u %a' data")).stdout).toBe("10001 700\n");
+    expect((await node.exec("stat -c '%u %a' data/meta.json")).stdout).toBe("10001 600\n");
     expect((await node.exec("grep 'open files' /proc/1/limits")).stdout).toMatch(/4096 +4096/);
     expect(await node.stop()).toBe(0);
   });
@@ -55,6 +55,7 @@ describe.skipIf(isSkipped)("with Docker", () => {
   test.each([
     ["10001:10001", "/var/lib/barnabas", namedVolume],
     ["1000:1000", "/var/lib/barnabas", namedVolume],
+    ["1000:1000", "/var/lib/barnabas/data", namedVolume],
     ["1000:1000", "/var/lib/kafka/data", sharedFolder],
     ["1000680000:0", "/var/lib/kafka/data", namedVolume],
     ["1001", "/bitnami", namedVolume],
@@ -76,7 +77,7 @@ describe.skipIf(isSkipped)("with Docker", () => {
     expect(await node.exec(WRITE)).toMatchObject({ exitCode: 0 });
     expect(await node.exec(READ)).toMatchObject(RECORD);
     expect(await node.exec("barnabas doctor --json")).toMatchObject({ stdout: expect.stringContaining("findings") });
-    expect(await node.exec("env -u BARNABAS_DEFAULT_LOGIN barnabas health --local")).toMatchObject({ exitCode: 0 });
+    expect(await docker("exec", "--user=1234", node.id, "barnabas", "health", "--local")).toBe("ok");
     // The check must not depend on the password in the file.
     expect(await node.exec("barnabas user set-password admin")).toMatchObject({ exitCode: 0 });
     expect(await node.exec("barnabas health --local")).toMatchObject({ exitCode: 0 });

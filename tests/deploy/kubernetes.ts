@@ -5,6 +5,7 @@ import { mustRun, run } from "../compat/support/process.ts";
 /** The nodes of the cluster must already have this image. It is never pulled, so no test starts in a cluster that was not prepared. */
 export const IMAGE = process.env["KUBERNETES_IMAGE"] ?? `barnabas:${manifest.version}`;
 const COMMAND_MS = 420_000;
+const USE_LOGIN = "[[ ! -e /secrets/client.properties ]] || export BARNABAS_COMMAND_CONFIG=/secrets/client.properties";
 
 export class Namespace implements AsyncDisposable {
   readonly name = `barnabas-test-${crypto.randomUUID().slice(0, 8)}`;
@@ -41,11 +42,8 @@ export class Namespace implements AsyncDisposable {
       name,
       image: IMAGE,
       imagePullPolicy: "Never",
-      command: ["bash", "-eo", "pipefail", "-c", line.replaceAll("$", "$$$$")],
-      env: [
-        { name: "BARNABAS_BOOTSTRAP", value: `barnabas.${this.name}.svc:9092` },
-        { name: "BARNABAS_DEFAULT_LOGIN", value: "/secrets/client.properties" },
-      ],
+      command: ["bash", "-eo", "pipefail", "-c", `${USE_LOGIN}\n${line}`.replaceAll("$", "$$$$")],
+      env: [{ name: "BARNABAS_BOOTSTRAP", value: `barnabas.${this.name}.svc:9092` }],
       volumeMounts: [{ name: "secrets", mountPath: "/secrets" }],
       securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
     };

@@ -99,8 +99,12 @@ describe.skipIf(helm === null)("the Helm chart keeps all records", () => {
     await producer.continuesWith(1);
     const working = await release.revision();
 
-    await release.upgrade("settings.num\\.partitons=3");
-    await eventually("the failure", async () => (await namespace.kubectl("logs", "barnabas-0")).includes("num.partitons") || null);
+    await expect(release.upgrade("settings.num\\.partitons=3")).rejects.toThrow("num.partitons");
+    await producer.continuesWith(1);
+
+    // Only the node can see that this setting is wrong.
+    await release.upgrade("settings.cluster\\.id=another");
+    await eventually("the failure", async () => (await namespace.kubectl("logs", "barnabas-0")).includes("cluster.id") || null);
     await release.run("rollback", working, "--wait");
     await producer.continuesWith(1);
 

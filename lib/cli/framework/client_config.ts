@@ -14,8 +14,11 @@ export interface ClientConfig {
 
 type ConfigFlags = Partial<Pick<CommonValues, "command-config" | "profile" | "command-property">> & {
   readonly bootstrap?: string | null;
+  readonly url?: string | null;
   readonly local?: boolean;
 };
+
+const ON_THIS_MACHINE = /^(?:https?:\/\/)?(?:localhost|127\.0\.0\.1|\[::1\]):\d+\/?$/;
 
 /** @throws {UsageError} @throws {CommandFailed} */
 export async function loadClientConfig(host: HostProcess, flags: ConfigFlags): Promise<ClientConfig> {
@@ -25,7 +28,9 @@ export async function loadClientConfig(host: HostProcess, flags: ConfigFlags): P
     pathOf(env, env["BARNABAS_COMMAND_CONFIG"], env["BARNABAS_PROFILE"], "BARNABAS_COMMAND_CONFIG and BARNABAS_PROFILE");
   const file = path === null ? new Map<string, string>() : await readProperties(host, path);
   const given = new Map((flags["command-property"] ?? []).map(parseProperty));
-  const stored = path === null ? await defaultProperties(host) : file;
+  const addresses = chosenAddresses(flags, { given, file, env, isFileOfFlag: ofFlag !== null });
+  const address = flags.url ?? addresses.bootstrap ?? addresses.adminUrl;
+  const stored = path === null && (address === null || ON_THIS_MACHINE.test(address)) ? await defaultProperties(host) : file;
   const properties = new Map([...stored, ...given]);
   // The password in the file belongs to the user in the file.
   const isOtherUser = stored.has("sasl.username") && stored.get("sasl.username") !== properties.get("sasl.username");
@@ -33,7 +38,6 @@ export async function loadClientConfig(host: HostProcess, flags: ConfigFlags): P
   const password = async (user: string) =>
     env["BARNABAS_PASSWORD"] || (host.isInTerminal && host.isTerminal ? await host.ask(`Password of ${user}: `, true) : null);
   const options = await clientOptionsOf(properties, given.keys(), { password, readText: host.readText });
-  const addresses = chosenAddresses(flags, { given, file, env, isFileOfFlag: ofFlag !== null });
   return { options, registryLogin: registryLoginOf(properties), addresses };
 }
 
@@ -47,13 +51,13 @@ function pathOf(env: Environment, file: string | null | undefined, profile: stri
 }
 
 /**
- * Returns the properties of the file in BARNABAS_DEFAULT_LOGIN, if it exists. The image names the file that --secure writes. Its addresses
- * are for clients outside the container, so they do not choose the cluster.
+ * Returns the properties of the file in BARNABAS_DEFAULT_LOGIN, if it exists for this user. The image names the file that --secure writes.
+ * Its addresses are for clients outside the container, so they do not choose the cluster.
  */
 async function defaultProperties(host: HostProcess): Promise<ReadonlyMap<string, string>> {
   const path = host.env["BARNABAS_DEFAULT_LOGIN"];
-  const isMissing = !path || await host.fileBytes(path).then(() => false, ({ code }: { readonly code?: string }) => code === "ENOENT");
-  return isMissing ? new Map() : await readProperties(host, path);
+  const isAbsent = ({ code }: { readonly code?: string }) => code === "ENOENT" || code === "EACCES";
+  return !path || await host.fileBytes(path).then(() => false, isAbsent) ? new Map() : await readProperties(host, path);
 }
 
 async function readProperties(host: HostProcess, path: string): Promise<ReadonlyMap<string, string>> {

@@ -15,7 +15,8 @@ const VARIANTS = [
   "replicas=1,security.enabled=false,networkPolicy.enabled=false",
   "replicas=5,schemaRegistry.enabled=true,security.existingSecret=own,security.hostNames={a.example},storage.className=fast," +
   "settings.num\\.partitions=3,extraEnv[0].name=TZ,extraEnv[0].value=UTC,imagePullSecrets[0].name=pull,tolerations[0].operator=Exists," +
-  "networkPolicy.clients[0].podSelector.matchLabels.app=shop",
+  "networkPolicy.clients[0].podSelector.matchLabels.app=shop,extraEnv[1].name=KEY,extraEnv[1].valueFrom.secretKeyRef.name=a," +
+  "extraEnv[1].valueFrom.secretKeyRef.key=b",
 ];
 
 describe.skipIf(helm === null)("the Helm chart", () => {
@@ -48,6 +49,14 @@ describe.skipIf(helm === null)("the Helm chart", () => {
     expect(find(after, "Secret")!.data).toEqual(find(before, "Secret")!.data);
     expect(find(after, "StatefulSet")!.spec).toEqual({ ...find(before, "StatefulSet")!.spec!, replicas: 5 });
     expect(containerOf(after, "StatefulSet").image).toStartWith("barnabas:");
+  });
+
+  test("lets only the Job start without the Secrets of extraEnv, and has a policy without its values", async () => {
+    const objects = await render(helm!, `${VARIANTS[2]},networkPolicy=null`.replace(/networkPolicy\.clients[^,]+,/, ""));
+    const variableIn = (kind: string) => containerOf(objects, kind).env.at(-1);
+    expect(variableIn("Job")).toEqual({ name: "KEY", valueFrom: { secretKeyRef: { name: "a", key: "b", optional: true } } });
+    expect(variableIn("StatefulSet")).toEqual({ name: "KEY", valueFrom: { secretKeyRef: { name: "a", key: "b" } } });
+    expect(find(objects, "NetworkPolicy")).toBeDefined();
   });
 
   test("opens the port between nodes only to the release, and the others to the chosen clients", async () => {

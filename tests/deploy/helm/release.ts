@@ -4,13 +4,18 @@ import { mustRun } from "../../compat/support/process.ts";
 
 export const CHART = resolve(import.meta.dir, "../../../deploy/helm/barnabas");
 
+interface Container {
+  readonly image: string;
+  readonly env: readonly object[];
+}
+
 export interface Manifest {
   readonly kind: string;
   readonly metadata: { readonly name: string };
   readonly data?: Readonly<Record<string, string>>;
   readonly spec?: {
     readonly replicas: number;
-    readonly template: { readonly spec: { readonly containers: readonly { readonly image: string }[] } };
+    readonly template: { readonly spec: { readonly containers: readonly Container[] } };
   };
 }
 

@@ -1,5 +1,11 @@
-# Removes the nodes from number REPLICAS on, before Kubernetes deletes their pods. A failure stops the upgrade.
+# Checks the new settings, and removes the nodes from number REPLICAS on, before Kubernetes changes any pod. A failure stops the upgrade.
+# The arguments are the flags of the nodes.
 set -euo pipefail
+
+if ! report=$(/etc/kafka/docker/run --check --node-id 0 "$@"); then
+  sed -n '/^Cannot be used/,$p' <<<"$report" >&2
+  exit 1
+fi
 
 # An upgrade or a rollback that deletes no pod may be the repair of the cluster. The request finds a node that "kubectl scale" has added.
 if ((${CURRENT_REPLICAS:-0} <= REPLICAS)) && ! barnabas health --url "${HOST_PATTERN/ID/$REPLICAS}:9644" &>/dev/null; then

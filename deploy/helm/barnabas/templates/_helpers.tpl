@@ -62,11 +62,48 @@ volumeMounts:
   {{- end }}
 {{- end }}
 
+{{/* The flags and variables of a node. The hook checks them. */}}
+{{- define "barnabas.args" -}}
+# Keep serving until Kubernetes has removed the pod from its endpoints.
+- --default=shutdown.delay.ms=5000
+{{- if ge (int .Values.replicas) 3 }}
+# Otherwise a topic gets fewer replicas if it is created before all nodes have joined.
+- --default=default.replication.factor=3
+{{- end }}
+{{- if .Values.schemaRegistry.enabled }}
+- --schema-registry-listen=0.0.0.0:8081
+{{- end }}
+{{- range $key, $value := .Values.settings }}
+- {{ printf "--set=%s=%s" $key (kindIs "string" $value | ternary $value (toJson $value)) | replace "$" "$$" | quote }}
+{{- end }}
+{{- end }}
+
 {{- define "barnabas.env" -}}
+{{- $name := include "barnabas.name" . }}
+{{- $host := include "barnabas.host" . }}
+{{- $protocol := ternary "SASL_SSL" "PLAINTEXT" .Values.security.enabled -}}
 - name: HOST_PATTERN
-  value: {{ include "barnabas.name" . }}-ID.{{ include "barnabas.host" . }}
+  value: {{ $name }}-ID.{{ $host }}
 {{- if .Values.security.enabled }}
 - name: BARNABAS_COMMAND_CONFIG
   value: /etc/barnabas/secrets/client.properties
+{{- end }}
+- name: POD_NAME
+  valueFrom: { fieldRef: { fieldPath: metadata.name } }
+- { name: BARNABAS_LISTENERS, value: "{{ $protocol }}://0.0.0.0:9092" }
+- { name: BARNABAS_ADVERTISED_LISTENERS, value: "{{ $protocol }}://$(POD_NAME).{{ $host }}:9092" }
+- { name: BARNABAS_PEER_LISTENER, value: "0.0.0.0:9192" }
+- { name: BARNABAS_PEER_ADVERTISED_LISTENER, value: "$(POD_NAME).{{ $host }}:9192" }
+- { name: BARNABAS_ADMIN_LISTENER, value: "0.0.0.0:9644" }
+# A subdirectory, because a volume may contain lost+found.
+- { name: BARNABAS_LOG_DIRS, value: /var/lib/barnabas/data }
+{{- if .Values.security.enabled }}
+{{- $names := .Values.security.hostNames }}
+{{- range list $name (print $name "-registry") }}
+  {{- $short := print . "." $.Release.Namespace }}
+  {{- $names = concat $names (list . $short (print $short ".svc") (print $short ".svc." $.Values.clusterDomain)) }}
+{{- end }}
+- { name: BARNABAS_SECRETS_DIR, value: /etc/barnabas/secrets }
+- { name: BARNABAS_SECRETS_HOST_NAMES, value: {{ join "," $names | quote }} }
 {{- end }}
 {{- end }}

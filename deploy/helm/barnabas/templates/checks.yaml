@@ -9,7 +9,7 @@
 {{- if and (not .Values.security.enabled) (or .Values.security.existingSecret .Values.security.hostNames) }}
   {{- fail "Cannot use security.existingSecret or security.hostNames with security.enabled=false. Remove them, or turn security on" }}
 {{- end }}
-{{- if and (.Values.networkPolicy).clients (not .Values.networkPolicy.enabled) }}
+{{- if and (.Values.networkPolicy).clients (not (dig "enabled" true .Values.networkPolicy)) }}
   {{- fail "Cannot use networkPolicy.clients with networkPolicy.enabled=false. Remove them, or turn the policy on" }}
 {{- end }}
 

@@ -1,5 +1,6 @@
 {{- $policy := .Values.networkPolicy | default dict }}
-{{- if $policy.enabled }}
+{{- /* With --reuse-values, a release from an older chart has no such values. */}}
+{{- if dig "enabled" true $policy }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

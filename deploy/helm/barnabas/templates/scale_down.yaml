@@ -7,6 +7,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 1
   template:
@@ -20,6 +21,8 @@ spec:
         - name: scale-down
           {{- include "barnabas.container" . | nindent 10 }}
           {{- include "barnabas.command" (.Files.Get "scripts/scale_down.sh") | nindent 10 }}
+          args:
+            {{- include "barnabas.args" . | nindent 12 }}
           env:
             {{- include "barnabas.env" . | nindent 12 }}
             - name: REPLICAS
@@ -27,6 +30,13 @@ spec:
             # Read when the Job runs: a rollback repeats this text, so a lookup would give the number of an earlier time.
             - name: CURRENT_REPLICAS
               valueFrom: { configMapKeyRef: { name: {{ $name }}, key: replicas, optional: true } }
+            {{- range deepCopy (.Values.extraEnv | default list) }}
+              {{- /* The same upgrade may create these Secrets and ConfigMaps, after this Job. */}}
+              {{- range pick (.valueFrom | default dict) "secretKeyRef" "configMapKeyRef" }}
+                {{- $_ := set . "optional" true }}
+              {{- end }}
+            - {{ toJson . }}
+            {{- end }}
           resources:
             requests: { cpu: 50m, memory: 64Mi }
             limits: { memory: 256Mi }

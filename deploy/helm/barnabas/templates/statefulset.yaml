@@ -1,6 +1,4 @@
 {{- $name := include "barnabas.name" . }}
-{{- $host := include "barnabas.host" . }}
-{{- $protocol := ternary "SASL_SSL" "PLAINTEXT" .Values.security.enabled }}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.security.enabled }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -38,40 +36,11 @@ spec:
             - { name: data, mountPath: /var/lib/barnabas }
           {{- include "barnabas.command" (.Files.Get "scripts/start.sh") | nindent 10 }}
           args:
-            # Keep serving until Kubernetes has removed the pod from its endpoints.
-            - --default=shutdown.delay.ms=5000
-            {{- if ge (int .Values.replicas) 3 }}
-            # Otherwise a topic gets fewer replicas if it is created before all nodes have joined.
-            - --default=default.replication.factor=3
-            {{- end }}
-            {{- if .Values.schemaRegistry.enabled }}
-            - --schema-registry-listen=0.0.0.0:8081
-            {{- end }}
-            {{- range $key, $value := .Values.settings }}
-            - {{ printf "--set=%s=%s" $key (kindIs "string" $value | ternary $value (toJson $value)) | replace "$" "$$" | quote }}
-            {{- end }}
+            {{- include "barnabas.args" . | nindent 12 }}
           env:
             {{- include "barnabas.env" . | nindent 12 }}
-            - name: POD_NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: REPLICAS
               valueFrom: { configMapKeyRef: { name: {{ $name }}, key: replicas } }
-            - { name: BARNABAS_LISTENERS, value: "{{ $protocol }}://0.0.0.0:9092" }
-            - { name: BARNABAS_ADVERTISED_LISTENERS, value: "{{ $protocol }}://$(POD_NAME).{{ $host }}:9092" }
-            - { name: BARNABAS_PEER_LISTENER, value: "0.0.0.0:9192" }
-            - { name: BARNABAS_PEER_ADVERTISED_LISTENER, value: "$(POD_NAME).{{ $host }}:9192" }
-            - { name: BARNABAS_ADMIN_LISTENER, value: "0.0.0.0:9644" }
-            # A subdirectory, because a volume may contain lost+found.
-            - { name: BARNABAS_LOG_DIRS, value: /var/lib/barnabas/data }
-            {{- if .Values.security.enabled }}
-            {{- $names := .Values.security.hostNames }}
-            {{- range list $name (print $name "-registry") }}
-              {{- $short := print . "." $.Release.Namespace }}
-              {{- $names = concat $names (list . $short (print $short ".svc") (print $short ".svc." $.Values.clusterDomain)) }}
-            {{- end }}
-            - { name: BARNABAS_SECRETS_DIR, value: /etc/barnabas/secrets }
-            - { name: BARNABAS_SECRETS_HOST_NAMES, value: {{ join "," $names | quote }} }
-            {{- end }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}

@@ -1,6 +1,7 @@
 /** Runs commands in a new namespace of the cluster that `kubectl` finds. */
 import manifest from "../../package.json" with { type: "json" };
 import { mustRun, run } from "../compat/support/process.ts";
+import { eventually } from "../crash/cluster/metadata.ts";
 
 /** The nodes of the cluster must already have this image. It is never pulled, so no test starts in a cluster that was not prepared. */
 export const IMAGE = process.env["KUBERNETES_IMAGE"] ?? `barnabas:${manifest.version}`;
@@ -74,9 +75,11 @@ export async function hasKubernetes(): Promise<boolean> {
 
 async function obstacle(): Promise<string | null> {
   if (Bun.which("kubectl") === null) return "kubectl is not installed";
-  const images = "--output=jsonpath={.items[*].status.images[*].names[*]}";
-  const { exitCode, stdout, stderr } = await run(["kubectl", "get", "nodes", "--request-timeout=10s", images]);
+  const list = ["kubectl", "get", "nodes", "--request-timeout=10s", "--output=jsonpath={.items[*].status.images[*].names[*]}"];
+  const { exitCode, stderr } = await run(list);
   if (exitCode !== 0) return `kubectl finds no cluster: ${stderr.trim().split("\n").at(-1)}`;
-  if (stdout.split(" ").some((name) => `/${name}`.endsWith(`/${IMAGE}`))) return null;
-  return `no node has the image ${IMAGE}. Build it and load it, for example with "kind load docker-image", or set KUBERNETES_IMAGE`;
+  // A node reports a new image after up to 40 seconds.
+  const hasImage = async () => (await mustRun(list)).stdout.split(" ").some((name) => `/${name}`.endsWith(`/${IMAGE}`)) || null;
+  const advice = 'Build it and load it, for example with "kind load docker-image", or set KUBERNETES_IMAGE';
+  return await eventually(`a node with the image ${IMAGE}`, hasImage).then(() => null, (error: Error) => `${error.message}. ${advice}`);
 }

@@ -5,7 +5,7 @@ import { createConnection, createServer, type Socket as NetSocket } from "node:n
 import { connect, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
 import { type Address, loadCredentials, nextTurn, type TlsClient, type TlsServer } from "../../lib/io/mod.ts";
-import { deno, isBun } from "../../lib/io/real/runtime.ts";
+import { deno, isBun, isNode } from "../../lib/io/real/runtime.ts";
 import { bind } from "../../lib/io/real/tcp_node.ts";
 import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../lib/io/real/tls.ts";
 import { TestAuthority, type TestCertificate } from "./certificates.ts";
@@ -147,6 +147,64 @@ test.each([...VERSIONS])(
     expect((await dial(address, { ...client, verify: "none" })).socket.tls!.peer).toBeNull();
   },
 );
+
+/** Returns the certificates in which two authorities sign each other. */
+function crossSigned(first: TestAuthority, second: TestAuthority, names: readonly [string, string]): readonly string[] {
+  const cross = [new TestAuthority(names[0], second, { keys: first.keys }), new TestAuthority(names[1], first, { keys: second.keys })];
+  return cross.map(({ certificate }) => certificate);
+}
+
+/** Makes Node.js throw instead of following issuers for ever, which no timeout of a test could stop. */
+function limitIssuerSearch(): void {
+  if (!isNode) return;
+  let steps = 0;
+  const set = function (this: object, value: unknown) {
+    if (++steps > 200) throw new Error("the search for issuers does not end");
+    Object.defineProperty(this, "issuerCertificate", { value, writable: true, enumerable: true });
+  };
+  Object.defineProperty(Object.prototype, "issuerCertificate", { set, configurable: true });
+  atEnd(() => Reflect.deleteProperty(Object.prototype, "issuerCertificate"));
+}
+
+test.each(["server", "client"])("a %s that trusts two authorities that have signed each other finishes its handshakes", async (role) => {
+  limitIssuerSearch();
+  const [left, right] = [new TestAuthority("Left"), new TestAuthority("Right")];
+  const cycle = crossSigned(left, right, ["Left", "Right"]);
+  for (const trusted of [cycle, [...cycle, left.certificate, right.certificate], [...cycle, ...bothTrusted]]) {
+    const isAccepted = async (identity: TestCertificate) =>
+      role === "server"
+        ? isServed((await serve({ clientAuth: "required", credentials: { identity: ca.issue("s"), trusted } })).address, holding(identity))
+        : isServed((await serve({ credentials: { identity, trusted: [] } })).address, {
+          credentials: { identity: null, trusted },
+          verify: "host",
+        });
+    expect(await isAccepted(new TestAuthority("Left").issue("mallory"))).toBe(false);
+    const genuine = [left, right, ...twins.filter(({ certificate }) => trusted.includes(certificate))];
+    for (const authority of genuine) expect(await isAccepted(authority.issue("alice"))).toBe(true);
+  }
+});
+
+test.each(["required", "requested"] as const)("a reload adds and removes an authority with the same name: %s", async (clientAuth) => {
+  const credentials = ca.credentials("server");
+  const { address, tls } = await serve({ clientAuth, credentials });
+  const https = await io.net.listenHttp(LOOPBACK, (_, __, session) => new Response(`${session?.peer?.subject}.`), soon(), tls);
+  atEnd(() => https.close());
+  const isKnownToHttps = async (client: TlsClient) => {
+    const end = await dial(https.address, client).catch(() => null);
+    end?.socket.write(Buffer.from("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
+    return await end?.until(() => /(?:alice|undefined)\./.test(end.text)) === true && end!.text.includes("CN=alice.");
+  };
+  for (
+    const trusted of [credentials.trusted, bothTrusted, [...bothTrusted.slice(1), new TestAuthority().certificate], bothTrusted.slice(1)]
+  ) {
+    tls.credentials = { ...credentials, trusted };
+    for (const authority of twins) {
+      const client = holding(authority.issue("alice"));
+      const isKnown = await seenAs(address, client).catch(() => "refused") === "CN=alice";
+      expect([isKnown, await isKnownToHttps(client)]).toEqual(Array(2).fill(trusted.includes(authority.certificate)));
+    }
+  }
+});
 
 test("authorities with the same name are accepted if the handshake arrives in small pieces", async () => {
   const relay = async (from: NetSocket, to: NetSocket) => {

@@ -1,7 +1,7 @@
 /** The rules of the check that replaces the runtime's for authorities with the same name (decision 78). */
 import { expect, test } from "bun:test";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
-import { CHAIN_LENGTH_MAX, type Role, verifyChain, withSameNames } from "../../lib/io/tls/verify.ts";
+import { CHAIN_LENGTH_MAX, hasIssuerCycle, type Role, verifyChain, withSameNames } from "../../lib/io/tls/verify.ts";
 import { type CertificateOptions, derOf, TestAuthority, type TestCertificate } from "./certificates.ts";
 
 const [KEY_USAGE, BASIC_CONSTRAINTS, NAME_CONSTRAINTS, EXTENDED_USAGE] = ["551d0f", "551d13", "551d1e", "551d25"];
@@ -79,6 +79,14 @@ test("verifyChain() reads a limited number of certificates", () => {
   while (issuers.length <= CHAIN_LENGTH_MAX) issuers.unshift(new TestAuthority(`Level ${issuers.length}`, issuers[0]));
   expect(verify([issuers[1]!.issue("alice"), ...issuers.slice(1)], issuers.slice(-1))).toBe("true");
   expect(verify([issuers[0]!.issue("alice"), ...issuers], issuers.slice(-1))).toBe("false");
+});
+
+test("hasIssuerCycle() finds cycles of any length, and ignores roots and chains", () => {
+  const signed = (name: string, issuer: string) => new TestAuthority(name, new TestAuthority(issuer)).certificate;
+  const chain = [signed("C", "B"), signed("B", "A"), signed("A", "A"), signed("A", "A")];
+  expect(hasIssuerCycle(chain)).toBe(false);
+  expect(hasIssuerCycle([...chain, signed("A", "B")])).toBe(true);
+  expect(hasIssuerCycle([...chain, signed("a", "c")])).toBe(true);
 });
 
 test("withSameNames() returns only different certificates with the same name", () => {

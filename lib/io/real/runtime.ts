@@ -19,6 +19,8 @@ export const deno: DenoGlobal | undefined = (globalThis as { Deno?: DenoGlobal }
 
 export const isBun: boolean = process.versions["bun"] !== undefined;
 
+export const isNode: boolean = !isBun && deno === undefined;
+
 export const isWindows: boolean = process.platform === "win32";
 
 /** Name and version of the runtime, for example `bun 1.5.0`. */

@@ -9,10 +9,19 @@ import { InvalidCredentials } from "../errors.ts";
 import { altNamesOf, subjectOf } from "../tls/subject.ts";
 import type { TlsClient, TlsCredentials, TlsServer, TlsSession } from "../tls/types.ts";
 import { realClock, realTimers } from "./clock.ts";
-import { deno, isBun } from "./runtime.ts";
+import { deno, isBun, isNode } from "./runtime.ts";
 import { isIpAddress, type Secured } from "./tcp.ts";
 import { contextOptions } from "./tls_options.ts";
-import { acceptOnNode, ignoreWrongAuthority, needsOwnCheck, type NodeServer, NOT_SIGNED, verdictOf, VERSION_1 } from "./tls_trust.ts";
+import {
+  acceptOnNode,
+  avoidIssuerCycle,
+  ignoreWrongAuthority,
+  needsOwnCheck,
+  type NodeServer,
+  NOT_SIGNED,
+  verdictOf,
+  VERSION_1,
+} from "./tls_trust.ts";
 
 /** Time from the accept to the end of the handshake. */
 const HANDSHAKE_MS = 10_000;
@@ -107,7 +116,7 @@ export class TlsAcceptor {
       if (this.#current.credentials.trusted.some((one) => !credentials.trusted.includes(one))) this.#verified.clear();
       this.#current = this.#serverFor(credentials);
     }
-    if (!isBun && clientAuth !== "none" && needsOwnCheck(credentials)) acceptOnNode(this.#current.server, tcp);
+    if (!isBun && clientAuth !== "none" && needsOwnCheck(credentials)) acceptOnNode(this.#current.server, tcp, credentials);
     else this.#current.server.emit("connection", tcp);
   }
 
@@ -126,7 +135,7 @@ export class TlsAcceptor {
       rejectUnauthorized: clientAuth === "required" && !needsOwnCheck(credentials),
     });
     // The server of Node.js does not pass the option `allowPartialTrustChain` on. Before 20.18, a trust store must contain the root.
-    if (!isBun && deno === undefined) (server as unknown as NodeServer)._sharedCreds.context.setAllowPartialTrustChain?.();
+    if (isNode) (server as unknown as NodeServer)._sharedCreds.context.setAllowPartialTrustChain?.();
     server.on("tlsClientError", (error, socket) => this.#finish(tcpOf(socket), reasonOf(socket.authorizationError ?? error)));
     server.on("secureConnection", (socket) => {
       const tcp = tcpOf(socket);
@@ -199,6 +208,7 @@ export function connectTls(tcp: NetSocket, host: string, options: TlsClient): Pr
       checkServerIdentity: (_host, certificate) => hostError(certificate),
     });
     if (!isBun && needsOwnCheck(credentials)) ignoreWrongAuthority(socket);
+    avoidIssuerCycle(socket, credentials);
     const closed = "the server closed the connection during the TLS handshake. Check that this port uses TLS";
     socket.on("error", (error: NodeJS.ErrnoException) => reject(new Error(error.code === "ECONNRESET" ? closed : reasonOf(error))));
     socket.once("close", () => reject(new Error(closed)));

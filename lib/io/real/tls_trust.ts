@@ -2,11 +2,11 @@
 import { X509Certificate } from "node:crypto";
 import type { Socket as NetSocket } from "node:net";
 import { type DetailedPeerCertificate, type SecureContext, type Server, TLSSocket } from "node:tls";
-import { CHAIN_LENGTH_MAX, type Role, verifyChain, withSameNames } from "../tls/verify.ts";
+import { CHAIN_LENGTH_MAX, hasIssuerCycle, type Role, verifyChain, withSameNames } from "../tls/verify.ts";
 import { isVersion3 } from "../tls/subject.ts";
 import type { TlsCredentials } from "../tls/types.ts";
 import { realClock } from "./clock.ts";
-import { deno } from "./runtime.ts";
+import { deno, isNode } from "./runtime.ts";
 
 export const NOT_SIGNED = "the other end's certificate is not signed by a trusted authority";
 export const VERSION_1 = "Deno cannot verify certificates of X.509 version 1. Sign the request again with " +
@@ -35,13 +35,24 @@ export function ignoreWrongAuthority(socket: TLSSocket): void {
   socket.prependOnceListener("secure", () => handle.onerror = onerror);
 }
 
+/**
+ * Makes the socket return the other end's certificate without its issuers, unless they are needed and safe to read. Node.js follows
+ * issuers through the trust store, and never stops if two authorities have signed each other. Its client does so after each handshake.
+ * `getPeerX509Certificate` is no alternative: it leaks the memory of each issuer that the other end has sent.
+ */
+export function avoidIssuerCycle(socket: TLSSocket, credentials: TlsCredentials): void {
+  if (!isNode || (needsOwnCheck(credentials) && !hasIssuerCycle(credentials.trusted))) return;
+  Object.assign(socket, { getPeerCertificate: socket.getPeerCertificate.bind(socket, false) });
+}
+
 /** Starts a handshake as a server of Node.js does. That server reveals its socket too late for `ignoreWrongAuthority`. */
-export function acceptOnNode(server: Server, tcp: NetSocket): void {
+export function acceptOnNode(server: Server, tcp: NetSocket, credentials: TlsCredentials): void {
   const secureContext = (server as unknown as NodeServer)._sharedCreds;
   const socket = new TLSSocket(tcp, { isServer: true, secureContext, requestCert: true, rejectUnauthorized: false });
   const inner = socket as unknown as NodeSocket;
   inner._releaseControl(); // Makes the socket emit its errors.
   ignoreWrongAuthority(socket);
+  avoidIssuerCycle(socket, credentials);
   socket.on("error", (error) => server.emit("tlsClientError", error, socket)).once("secure", () => {
     const error = inner.ssl.verifyError();
     server.emit("secureConnection", Object.assign(socket, { authorized: error === null, authorizationError: error?.code }));

@@ -32,15 +32,35 @@ const TAGS = { boolean: 1, integer: 2, pssHash: 0xa0 };
 export type Role = keyof typeof ROLES;
 
 const cache = new WeakMap<readonly string[], readonly X509Certificate[]>();
+const cycles = new WeakMap<readonly string[], boolean>();
 
-/** Returns the trusted certificates whose name occurs more than once. As in OpenSSL, case and spaces do not count. */
+/** As in OpenSSL, case and spaces do not count in a name. */
+const comparable = (name = ""): string => name.toLowerCase().replaceAll(" ", "");
+
+/** Returns the trusted certificates whose name occurs more than once. */
 export function withSameNames(trusted: readonly string[]): readonly X509Certificate[] {
   if (!cache.has(trusted)) {
     const all = [...new Set(trusted)].map((pem) => new X509Certificate(pem));
-    const byName = Map.groupBy(all, ({ subject = "" }) => subject.toLowerCase().replaceAll(" ", ""));
+    const byName = Map.groupBy(all, ({ subject }) => comparable(subject));
     cache.set(trusted, [...byName.values()].filter((group) => group.length > 1).flat());
   }
   return cache.get(trusted)!;
+}
+
+/** Returns whether a search for issuers among the trusted certificates can return to an earlier one before it reaches a root. */
+export function hasIssuerCycle(trusted: readonly string[]): boolean {
+  if (!cycles.has(trusted)) {
+    const left = new Set([...new Set(trusted)].map((pem) => new X509Certificate(pem)).filter((one) => !one.checkIssued(one)));
+    // The search also finds an issuer whose key usage `checkIssued` refuses.
+    const mayIssue = (issuer: X509Certificate, one: X509Certificate) =>
+      issuer !== one && (comparable(issuer.subject) === comparable(one.issuer) || one.checkIssued(issuer));
+    for (let before = Infinity; left.size < before;) {
+      before = left.size;
+      for (const one of left) if (![...left].some((issuer) => mayIssue(issuer, one))) left.delete(one);
+    }
+    cycles.set(trusted, left.size > 0);
+  }
+  return cycles.get(trusted)!;
 }
 
 /**

@@ -76,7 +76,15 @@ test("the chain has the issuer that signed it, in its longest valid generation",
 test("the chain has the certificate in which an old root signs its successor with the same name", async () => {
   const successor = new TestAuthority("Test CA", ca);
   const leaf = successor.issue("server");
-  expect((await sent(leaf.key, leaf, ca, successor)).chain).toBe(leaf.certificate + successor.certificate);
+  for (const others of [[ca, successor], [successor]]) {
+    expect(await sent(leaf.key, leaf, ...others)).toEqual({ chain: leaf.certificate + successor.certificate, days: 30, warning: null });
+  }
+});
+
+test("an issuer with the right name and the wrong key causes a warning", async () => {
+  const leaf = new TestAuthority("Intermediate", ca).issue("server");
+  const { warning } = await sent(leaf.key, leaf, new TestAuthority("Intermediate", ca), ca);
+  expect(warning).toMatch(/"CN=Intermediate" has the name of the issuer of "CN=server", but has not signed it/);
 });
 
 test("an expired cross-certificate is not sent, with a warning unless the store has the root", async () => {

@@ -55,6 +55,16 @@ test("an RSA-PSS key is loaded in Node.js, and refused with the true reason else
   else expect(subject((await loading).identity!.certificate)).toBe("CN=pss");
 });
 
+test("secp256k1, brainpool and DSA keys are refused with the true reason and a command", async () => {
+  const stores = readFileSync(golden("unusable.pem").path, "utf8").split("# ").slice(1);
+  const names = ["curve 1.3.132.0.10", "curve 1.3.36.3.3.2.8.1.1.7", "a DSA key"].flatMap((name) => [name, name]);
+  for (const [at, name] of names.entries()) {
+    await expect(load({ keyStore: inline(stores[at]!) })).rejects.toThrow(new RegExp(`cannot use .*${name} for TLS.*"openssl req `));
+  }
+  const { certificate, key } = ca.issue("server");
+  await expect(load({ keyStore: inline(certificate, key.replace(/\n.*\n(?=-----END)/, "\n")) })).rejects.toThrow(/key is damaged/);
+});
+
 /** Returns the chain that is sent for a key store with these certificates, the days until it expires, and the warning. */
 async function sent(key: string, ...certificates: readonly { readonly certificate: string }[]) {
   const keyStore = inline(key, ...certificates.map(({ certificate }) => certificate));

@@ -2,20 +2,28 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { InvalidCredentials } from "../errors.ts";
-import { deno, isBun, runtimeName } from "../real/runtime.ts";
+import { isNode, runtimeName } from "../real/runtime.ts";
 import { chainOf, dateProblem, expiryOf } from "./chain.ts";
-import { childrenOf, elementAt, oidOf } from "./der.ts";
+import { childrenOf, type Element, elementAt, oidOf } from "./der.ts";
 import { JKS_MAGIC, readJks } from "./jks.ts";
 import { readPem } from "./pem.ts";
-import { RSA_PSS } from "./verify.ts";
+import { CURVES } from "./verify.ts";
 import type { StoreEntries, StoreFile, TlsCredentials, TlsSources } from "./types.ts";
 
 const ISSUED_DAYS = 90;
 /** An issued certificate is replaced long before the doctor would warn of its expiry. */
 const RENEW_AFTER_MS = 30 * 86_400_000;
 const JCEKS_MAGIC = 0xcececece;
-/** Types of keys that the runtime cannot use for TLS. Deno would load them, and then fail every handshake. */
-const UNUSABLE_KEYS: Readonly<Record<string, string>> = isBun || deno !== undefined ? { [RSA_PSS]: "RSA-PSS", "1.3.101.113": "Ed448" } : {};
+const TAGS = { oid: 6, sequence: 0x30, curve: 0xa0 };
+const [RSA, EC, DSA] = ["1.2.840.113549.1.1.1", "1.2.840.10045.2.1", "1.2.840.10040.4.1"];
+/** The algorithms and curves that every runtime reads: RSA, Ed25519, P-256, P-384 and P-521. */
+const COMMON_KEYS = [RSA, "1.3.101.112", "1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
+/** Names for error messages. */
+const KEY_NAMES: Readonly<Record<string, string>> = {
+  [DSA]: "a DSA key",
+  "1.2.840.113549.1.1.10": "an RSA-PSS key",
+  "1.3.101.113": "an Ed448 key",
+};
 
 interface Validated {
   readonly credentials: TlsCredentials;
@@ -78,18 +86,42 @@ async function entriesOf(content: Uint8Array, password: string | undefined): Pro
 }
 
 function privateKeyOf(key: Uint8Array | string): KeyObject {
-  let unusable: string | undefined;
+  let type: string | undefined;
   try {
-    if (typeof key === "string") return createPrivateKey(key);
-    unusable = UNUSABLE_KEYS[oidOf(childrenOf(childrenOf(elementAt(key))[1]!)[0]!)];
-    if (unusable === undefined) return createPrivateKey({ key: Buffer.from(key), format: "der", type: "pkcs8" });
+    type = keyTypeOf(key);
+    const read = createPrivateKey(typeof key === "string" ? key : { key: Buffer.from(key), format: "der", type: "pkcs8" });
+    if (isForTls(read)) return read;
   } catch {
-    throw new Error("the private key is damaged, or its password is wrong");
+    if (type === undefined || COMMON_KEYS.includes(type)) throw new Error("the private key is damaged, or its password is wrong");
   }
   throw new Error(
-    `${runtimeName} cannot use an ${unusable} key for TLS, and its certificate fits no other type of key. Create an RSA key with ` +
-      `"openssl req -newkey rsa:2048 -nodes -keyout new.key -out new.csr", and have your authority sign new.csr`,
+    `${runtimeName} cannot use ${KEY_NAMES[type] ?? `a key with the algorithm or curve ${type}`} for TLS, and its certificate fits no ` +
+      `other type of key. Create an RSA key with "openssl req -newkey rsa:2048 -nodes -keyout new.key -out new.csr", and have your ` +
+      "authority sign new.csr",
   );
+}
+
+/** Node.js and Deno would load other keys too, and then fail the handshakes. */
+function isForTls({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject): boolean {
+  if (type === "ec") return CURVES.includes(details?.namedCurve ?? "");
+  return type === "rsa" || type === "ed25519" || (isNode && type !== "dsa");
+}
+
+/**
+ * Returns the OID of the key's curve, or else of its algorithm.
+ * @param key in PKCS#8, or in OpenSSL's older PEM format.
+ * @throws {Error} if the key does not have the structure of its format.
+ */
+function keyTypeOf(key: Uint8Array | string): string {
+  const fields = childrenOf(elementAt(typeof key === "string" ? Buffer.from(key.replace(/-----[^-]+-----/g, ""), "base64") : key));
+  const curveOf = (parameters?: Element) => parameters?.tag === TAGS.oid ? oidOf(parameters) : EC;
+  if (typeof key === "string") {
+    if (key.includes("BEGIN EC ")) return curveOf(fields.filter(({ tag }) => tag === TAGS.curve).flatMap(childrenOf)[0]);
+    return key.includes("BEGIN DSA ") ? DSA : RSA;
+  }
+  const [algorithm, parameters] = fields[1]?.tag === TAGS.sequence ? childrenOf(fields[1]) : [];
+  if (algorithm?.tag !== TAGS.oid) throw new Error("the key has no algorithm");
+  return oidOf(algorithm) === EC ? curveOf(parameters) : oidOf(algorithm);
 }
 
 function parsed(der: Uint8Array): X509Certificate {

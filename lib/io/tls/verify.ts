@@ -24,8 +24,8 @@ const SIGNS_CERTIFICATES = 0x04;
 /** RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. Also these hashes alone, for the parameters of RSA-PSS. */
 const STRONG_SIGNATURE =
   /^(?:1\.2\.840\.113549\.1\.1\.1[123]|1\.2\.840\.10045\.4\.3\.[234]|1\.3\.101\.112|2\.16\.840\.1\.101\.3\.4\.2\.[123])$/;
-export const RSA_PSS = "1.2.840.113549.1.1.10";
-const CURVES = ["prime256v1", "secp384r1", "secp521r1"];
+const RSA_PSS = "1.2.840.113549.1.1.10";
+export const CURVES = ["prime256v1", "secp384r1", "secp521r1"];
 const RSA_BITS_MIN = 2048;
 const TAGS = { boolean: 1, integer: 2, pssHash: 0xa0 };
 

@@ -34,4 +34,11 @@ encrypt() { openssl pkcs8 -topk8 -provider default -provider legacy -in ec.key -
 encrypt -scrypt > ec-scrypt.pem
 store rc4 -passout pass:secret -legacy -keypbe PBE-SHA1-RC4-128 -certpbe PBE-SHA1-RC4-40
 openssl req -x509 -newkey rsa-pss -nodes -keyout - -subj /CN=pss -days 36500 > pss.pem
+# Keys that no runtime can use for TLS.
+openssl dsaparam -out dsa.key 2048
+for new in "ec -pkeyopt ec_paramgen_curve:secp256k1" "ec -pkeyopt ec_paramgen_curve:brainpoolP256r1" dsa:dsa.key; do
+  openssl req -x509 -newkey $new -nodes -keyout rare.key -out rare.crt -subj /CN=rare -days 36500
+  echo "# PKCS#8"; cat rare.key rare.crt
+  echo "# traditional"; openssl pkey -in rare.key -traditional; cat rare.crt
+done > unusable.pem
 rm ./*.key ./*.crt

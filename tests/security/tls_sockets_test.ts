@@ -5,7 +5,7 @@ import { createConnection, createServer, type Socket as NetSocket } from "node:n
 import { connect, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
 import { type Address, loadCredentials, nextTurn, type TlsClient, type TlsServer } from "../../lib/io/mod.ts";
-import { deno, isBun, isNode } from "../../lib/io/real/runtime.ts";
+import { deno, isBun } from "../../lib/io/real/runtime.ts";
 import { bind } from "../../lib/io/real/tcp_node.ts";
 import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../lib/io/real/tls.ts";
 import { TestAuthority, type TestCertificate } from "./certificates.ts";
@@ -154,15 +154,19 @@ function crossSigned(first: TestAuthority, second: TestAuthority, names: readonl
   return cross.map(({ certificate }) => certificate);
 }
 
-/** Makes Node.js throw instead of following issuers for ever, which no timeout of a test could stop. */
+/** Makes Node.js and Deno throw instead of following issuers for ever, which no timeout of a test could stop. */
 function limitIssuerSearch(): void {
-  if (!isNode) return;
+  if (isBun) return;
+  const issuers = new WeakMap<object, unknown>();
   let steps = 0;
   const set = function (this: object, value: unknown) {
     if (++steps > 200) throw new Error("the search for issuers does not end");
-    Object.defineProperty(this, "issuerCertificate", { value, writable: true, enumerable: true });
+    issuers.set(this, value);
   };
-  Object.defineProperty(Object.prototype, "issuerCertificate", { set, configurable: true });
+  const get = function (this: object) {
+    return issuers.get(this);
+  };
+  Object.defineProperty(Object.prototype, "issuerCertificate", { get, set, configurable: true });
   atEnd(() => Reflect.deleteProperty(Object.prototype, "issuerCertificate"));
 }
 
@@ -237,6 +241,8 @@ test("a client refuses a forged chain with a certificate of version 1, and accep
   const root = new TestAuthority("Old root", undefined, { isVersion1: true });
   const { address } = await serve({ credentials: root.credentials("server") });
   expect(await isServed(address, { credentials: root.credentials(), verify: "host" })).toBe(true);
+  const forged = await serve({ credentials: new TestAuthority("Old root").credentials("server") });
+  expect(await isServed(forged.address, { credentials: root.credentials(), verify: "host" })).toBe(false);
 });
 
 test("listen() refuses options that would leave clients unverified", async () => {

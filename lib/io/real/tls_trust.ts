@@ -6,7 +6,7 @@ import { CHAIN_LENGTH_MAX, hasIssuerCycle, type Role, verifyChain, withSameNames
 import { isVersion3 } from "../tls/subject.ts";
 import type { TlsCredentials } from "../tls/types.ts";
 import { realClock } from "./clock.ts";
-import { deno, isNode } from "./runtime.ts";
+import { deno, isBun } from "./runtime.ts";
 
 export const NOT_SIGNED = "the other end's certificate is not signed by a trusted authority";
 export const VERSION_1 = "Deno cannot verify certificates of X.509 version 1. Sign the request again with " +
@@ -22,6 +22,10 @@ type NodeSocket = {
 };
 export type NodeServer = { readonly _sharedCreds: SecureContext };
 
+/** The internal part of Deno's sockets that returns the certificates as the other end has sent them. */
+type DenoHandle = { getPeerCertificateChain?(): { readonly certificates: readonly Uint8Array[] } | null };
+const denoHandleOf = (socket: TLSSocket) => deno && (socket as unknown as { readonly _handle?: DenoHandle })._handle;
+
 /**
  * Keeps a handshake alive after OpenSSL has tried the wrong authority. Node.js leaves that error in OpenSSL's queue, and reports it if the
  * next message has not arrived yet. The certificate stays unauthorized, and OpenSSL never finishes a handshake that has really failed.
@@ -36,12 +40,14 @@ export function ignoreWrongAuthority(socket: TLSSocket): void {
 }
 
 /**
- * Makes the socket return the other end's certificate without its issuers, unless they are needed and safe to read. Node.js follows
- * issuers through the trust store, and never stops if two authorities have signed each other. Its client does so after each handshake.
- * `getPeerX509Certificate` is no alternative: it leaks the memory of each issuer that the other end has sent.
+ * Makes the socket return the other end's certificate without its issuers, unless they are needed and safe to read. Node.js and Deno follow
+ * issuers through the trust store, and never stop if two authorities have signed each other. Their clients do so after each handshake.
+ * `getPeerX509Certificate` is no alternative: in Node.js it leaks the memory of each issuer, and in Deno it returns only one issuer.
  */
 export function avoidIssuerCycle(socket: TLSSocket, credentials: TlsCredentials): void {
-  if (!isNode || (needsOwnCheck(credentials) && !hasIssuerCycle(credentials.trusted))) return;
+  if (isBun || (needsOwnCheck(credentials) && !hasIssuerCycle(credentials.trusted))) return;
+  // Deno must never pass a part of the chain to `verdictOnDeno`.
+  if (deno !== undefined && denoHandleOf(socket)?.getPeerCertificateChain === undefined) return;
   Object.assign(socket, { getPeerCertificate: socket.getPeerCertificate.bind(socket, false) });
 }
 
@@ -71,14 +77,17 @@ export function verdictOf(socket: TLSSocket, credentials: TlsCredentials, role: 
 
 /** If a server sends a certificate of version 1, Deno compares only names. If that is the server's own, Deno does not check its key. */
 function verdictOnDeno(chain: readonly Uint8Array[], { trusted }: TlsCredentials): true | string {
+  if (chain.length === 0) return NOT_SIGNED;
   if (chain.length <= CHAIN_LENGTH_MAX && chain.every(isVersion3)) return true;
   if (!isVersion3(chain[0]!)) return VERSION_1;
   const authorities = trusted.map((pem) => new X509Certificate(pem));
   return verifyChain(chain, authorities, "server", realClock.wall()) || NOT_SIGNED;
 }
 
-/** Returns at most one certificate above the limit. The runtimes link them by name, and may add one from the trust store. */
+/** Returns at most one certificate above the limit. Bun and Node.js link them by name, and may add some from the trust store. */
 function chainOf(socket: TLSSocket): readonly Uint8Array[] {
+  const sent = denoHandleOf(socket)?.getPeerCertificateChain?.();
+  if (sent !== undefined) return (sent?.certificates ?? []).slice(0, CHAIN_LENGTH_MAX + 1).map((der) => Buffer.from(der));
   const chain: DetailedPeerCertificate[] = [];
   let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
   for (; next?.raw !== undefined && !chain.includes(next) && chain.length <= CHAIN_LENGTH_MAX; next = next.issuerCertificate) {

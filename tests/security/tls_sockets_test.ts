@@ -188,6 +188,24 @@ test.each(["server", "client"])("a %s that trusts two authorities that have sign
   }
 });
 
+test("a new authority with an old name is accepted once it is in the trust store", async () => {
+  limitIssuerSearch();
+  const [old, renewed] = [new TestAuthority("Intermediate", ca), new TestAuthority("Intermediate", ca)];
+  const cycle = crossSigned(new TestAuthority("Left"), new TestAuthority("Right"), ["Left", "Right"]);
+  const cases = [
+    [[ca.certificate, old.certificate], renewed],
+    [[ca.certificate], new TestAuthority("Test CA", ca)],
+    ...twins.map((twin) => [[...cycle, ...bothTrusted], new TestAuthority("Intermediate", twin)] as const),
+  ] as const;
+  for (const [before, added] of cases) {
+    const { address } = await serve({
+      clientAuth: "required",
+      credentials: { identity: ca.issue("s"), trusted: [...before, added.certificate] },
+    });
+    expect(await seenAs(address, holding(chained(added.issue("alice"), added)))).toBe("CN=alice");
+  }
+});
+
 test.each(["required", "requested"] as const)("a reload adds and removes an authority with the same name: %s", async (clientAuth) => {
   const credentials = ca.credentials("server");
   const { address, tls } = await serve({ clientAuth, credentials });

@@ -5,7 +5,7 @@ import { createConnection, createServer, type Socket as NetSocket } from "node:n
 import { connect, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
 import { type Address, loadCredentials, nextTurn, type TlsClient, type TlsServer } from "../../lib/io/mod.ts";
-import { deno, isBun } from "../../lib/io/real/runtime.ts";
+import { deno, isBun, isNode } from "../../lib/io/real/runtime.ts";
 import { bind } from "../../lib/io/real/tcp_node.ts";
 import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../lib/io/real/tls.ts";
 import { TestAuthority, type TestCertificate } from "./certificates.ts";
@@ -154,9 +154,9 @@ function crossSigned(first: TestAuthority, second: TestAuthority, names: readonl
   return cross.map(({ certificate }) => certificate);
 }
 
-/** Makes Node.js and Deno throw instead of following issuers for ever, which no timeout of a test could stop. */
+/** Makes Node.js throw instead of following issuers for ever. In Deno, only the time limit of the test file ends such a search. */
 function limitIssuerSearch(): void {
-  if (isBun) return;
+  if (!isNode) return;
   const issuers = new WeakMap<object, unknown>();
   let steps = 0;
   const set = function (this: object, value: unknown) {

@@ -5,7 +5,7 @@ import { createConnection, createServer, type Socket as NetSocket } from "node:n
 import { connect, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
 import { type Address, loadCredentials, nextTurn, type TlsClient, type TlsServer } from "../../lib/io/mod.ts";
-import { deno, isBun } from "../../lib/io/real/runtime.ts";
+import { deno, isBun, isNode } from "../../lib/io/real/runtime.ts";
 import { bind } from "../../lib/io/real/tcp_node.ts";
 import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../lib/io/real/tls.ts";
 import { TestAuthority, type TestCertificate } from "./certificates.ts";
@@ -148,6 +148,86 @@ test.each([...VERSIONS])(
   },
 );
 
+/** Returns the certificates in which two authorities sign each other. */
+function crossSigned(first: TestAuthority, second: TestAuthority, names: readonly [string, string]): readonly string[] {
+  const cross = [new TestAuthority(names[0], second, { keys: first.keys }), new TestAuthority(names[1], first, { keys: second.keys })];
+  return cross.map(({ certificate }) => certificate);
+}
+
+/** Makes Node.js throw instead of following issuers for ever. In Deno, only the time limit of the test file ends such a search. */
+function limitIssuerSearch(): void {
+  if (!isNode) return;
+  const issuers = new WeakMap<object, unknown>();
+  let steps = 0;
+  const set = function (this: object, value: unknown) {
+    if (++steps > 200) throw new Error("the search for issuers does not end");
+    issuers.set(this, value);
+  };
+  const get = function (this: object) {
+    return issuers.get(this);
+  };
+  Object.defineProperty(Object.prototype, "issuerCertificate", { get, set, configurable: true });
+  atEnd(() => Reflect.deleteProperty(Object.prototype, "issuerCertificate"));
+}
+
+test.each(["server", "client"])("a %s that trusts two authorities that have signed each other finishes its handshakes", async (role) => {
+  limitIssuerSearch();
+  const [left, right] = [new TestAuthority("Left"), new TestAuthority("Right")];
+  const cycle = crossSigned(left, right, ["Left", "Right"]);
+  for (const trusted of [cycle, [...cycle, left.certificate, right.certificate], [...cycle, ...bothTrusted]]) {
+    const isAccepted = async (identity: TestCertificate) =>
+      role === "server"
+        ? isServed((await serve({ clientAuth: "required", credentials: { identity: ca.issue("s"), trusted } })).address, holding(identity))
+        : isServed((await serve({ credentials: { identity, trusted: [] } })).address, {
+          credentials: { identity: null, trusted },
+          verify: "host",
+        });
+    expect(await isAccepted(new TestAuthority("Left").issue("mallory"))).toBe(false);
+    const genuine = [left, right, ...twins.filter(({ certificate }) => trusted.includes(certificate))];
+    for (const authority of genuine) expect(await isAccepted(authority.issue("alice"))).toBe(true);
+  }
+});
+
+test("a new authority with an old name is accepted once it is in the trust store", async () => {
+  limitIssuerSearch();
+  const [old, renewed] = [new TestAuthority("Intermediate", ca), new TestAuthority("Intermediate", ca)];
+  const cycle = crossSigned(new TestAuthority("Left"), new TestAuthority("Right"), ["Left", "Right"]);
+  const cases = [
+    [[ca.certificate, old.certificate], renewed],
+    [[ca.certificate], new TestAuthority("Test CA", ca)],
+    ...twins.map((twin) => [[...cycle, ...bothTrusted], new TestAuthority("Intermediate", twin)] as const),
+  ] as const;
+  for (const [before, added] of cases) {
+    const { address } = await serve({
+      clientAuth: "required",
+      credentials: { identity: ca.issue("s"), trusted: [...before, added.certificate] },
+    });
+    expect(await seenAs(address, holding(chained(added.issue("alice"), added)))).toBe("CN=alice");
+  }
+});
+
+test.each(["required", "requested"] as const)("a reload adds and removes an authority with the same name: %s", async (clientAuth) => {
+  const credentials = ca.credentials("server");
+  const { address, tls } = await serve({ clientAuth, credentials });
+  const https = await io.net.listenHttp(LOOPBACK, (_, __, session) => new Response(`${session?.peer?.subject}.`), soon(), tls);
+  atEnd(() => https.close());
+  const isKnownToHttps = async (client: TlsClient) => {
+    const end = await dial(https.address, client).catch(() => null);
+    end?.socket.write(Buffer.from("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
+    return await end?.until(() => /(?:alice|undefined)\./.test(end.text)) === true && end!.text.includes("CN=alice.");
+  };
+  for (
+    const trusted of [credentials.trusted, bothTrusted, [...bothTrusted.slice(1), new TestAuthority().certificate], bothTrusted.slice(1)]
+  ) {
+    tls.credentials = { ...credentials, trusted };
+    for (const authority of twins) {
+      const client = holding(authority.issue("alice"));
+      const isKnown = await seenAs(address, client).catch(() => "refused") === "CN=alice";
+      expect([isKnown, await isKnownToHttps(client)]).toEqual(Array(2).fill(trusted.includes(authority.certificate)));
+    }
+  }
+});
+
 test("authorities with the same name are accepted if the handshake arrives in small pieces", async () => {
   const relay = async (from: NetSocket, to: NetSocket) => {
     for await (const chunk of from) {
@@ -179,6 +259,8 @@ test("a client refuses a forged chain with a certificate of version 1, and accep
   const root = new TestAuthority("Old root", undefined, { isVersion1: true });
   const { address } = await serve({ credentials: root.credentials("server") });
   expect(await isServed(address, { credentials: root.credentials(), verify: "host" })).toBe(true);
+  const forged = await serve({ credentials: new TestAuthority("Old root").credentials("server") });
+  expect(await isServed(forged.address, { credentials: root.credentials(), verify: "host" })).toBe(false);
 });
 
 test("listen() refuses options that would leave clients unverified", async () => {

@@ -15,6 +15,8 @@ const SOURCES = ["topic", "dynamic-broker", "dynamic-default-broker", "static-br
 /** Stands for the topics that ACLs hide from the user. No topic has this name. */
 const HIDDEN = "";
 
+const UNKNOWN_RETENTION = "records older than the retention of the brokers, which this user cannot read";
+
 type Loss = readonly [topic: string, records: string | null];
 
 /** Returns the question for the user, or null if the changes delete no records. @throws {KafkaError} if the settings are unknown. */
@@ -44,21 +46,25 @@ export async function lossOfChanges(
 
 async function lossesOfTopics(admin: AdminApi, topics: readonly string[], changes: readonly ConfigChange[]): Promise<readonly Loss[]> {
   const settings = await settingsOfTopics(admin, topics);
-  const losses = settings.map((
-    [topic, entries],
-  ): Loss => [topic, lossOfSettings(valuesAfter(entries, "topic", []), valuesAfter(entries, "topic", changes))]);
-  const isAsked = new Set(losses.flatMap(([topic, records]) => records === null ? [] : [topic]));
-  const others = settings.filter(([topic]) => !isAsked.has(topic));
-  if (others.length === 0 || !changes.some(({ name }) => CLEANUP_SETTINGS.includes(name))) return losses;
+  if (settings.length === 0 || !changes.some(({ name }) => CLEANUP_SETTINGS.includes(name))) return [];
   // One broker has described the topics with its own defaults. The others may keep fewer records. Reading their settings needs a
   // permission for the cluster, which the owner of a topic may lack.
   const defaults = (await defaultsOfBrokers(admin)).flatMap((outcome) => outcome.ok ? [inheritedOf(outcome.value)] : []);
-  return losses.concat(defaults.flatMap((inherited) =>
-    others.map(([topic, entries]): Loss => {
+  return settings.flatMap(([topic, entries]) => {
+    const ofBrokers = defaults.map((inherited): Loss => {
       const [before, after] = [[], changes].map((made) => new Map([...valuesAfter(inherited, "topic", []), ...overridesOf(entries, made)]));
       return [topic, lossOfSettings(before!, after!)];
-    })
-  ));
+    });
+    if (inheritsUnknownRetention(entries, changes)) return ofBrokers.length > 0 ? ofBrokers : [[topic, UNKNOWN_RETENTION] as const];
+    return [[topic, lossOfSettings(valuesAfter(entries, "topic", []), valuesAfter(entries, "topic", changes))] as const, ...ofBrokers];
+  });
+}
+
+/** Apache Kafka does not list the inherited retention of a topic, if it comes from `log.retention.hours` or `.minutes`. */
+function inheritsUnknownRetention(entries: readonly ConfigEntry[], changes: readonly ConfigChange[]): boolean {
+  const entry = entries.find(({ name }) => name === "retention.ms");
+  const isUnset = changes.findLast(({ name }) => name === "retention.ms")?.operation === "delete";
+  return isUnset && entry?.source === "topic" && entry.synonyms.every(({ source }) => source === "topic");
 }
 
 /** Describes one broker, or all if `id` is missing. */
@@ -97,7 +103,8 @@ async function lossesOfDefaults(admin: AdminApi, { name }: ConfigResource, chang
 /** Removes defaults and the values of other settings. A default of `log.retention.ms` would hide a value of `log.retention.hours`. */
 function withOwnValuesOnly(entry: ConfigEntry): ConfigEntry {
   const synonyms = entry.synonyms.filter(({ name, source }) => name === entry.name && source !== "default");
-  return { ...entry, synonyms, value: entry.source === "default" ? null : entry.value };
+  // While `log.retention.ms` is changed at run time, Apache Kafka has the true value of `log.retention.hours` only in its synonyms.
+  return { ...entry, synonyms, value: synonyms[0]?.value ?? (entry.source === "default" ? null : entry.value) };
 }
 
 /** Leaves out topics that do not exist. The change itself reports them. */

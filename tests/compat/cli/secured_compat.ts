@@ -59,6 +59,7 @@ beforeAll(async () => {
     jaas("scram-sha-512", "scram.Scram"),
     jaas("oauthbearer", "oauthbearer.OAuthBearer", 'unsecuredLoginStringClaim_sub="broker"'),
     `connections.max.reauth.ms=${SESSION_MS}`,
+    "log.retention.hours=1",
     "offsets.topic.num.partitions=1",
     "transaction.state.log.num.partitions=1",
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -201,4 +202,32 @@ test("KIP-368: a connection outlives its first session", async () => {
   await Bun.sleep(SESSION_MS + 100);
   await call();
   expect({ logins, lost: cluster.connectionFailures }).toEqual({ logins: before + 1, lost: 0 });
+}, TEST_MS);
+
+test("config unset finds the retention that Kafka takes from log.retention.hours", async () => {
+  const asks = (text: string) => ({ code: 64, error: expect.stringContaining(`records older than ${text}`) });
+  expect(await cli(asAdmin, "topic", "create", "kept", "-c", "retention.ms=1d")).toMatchObject({ code: 0 });
+  expect(await cli(asAdmin, "topic", "create", "inheriting")).toMatchObject({ code: 0 });
+  for (const topic of ["kept", "inheriting"]) await eventually({ code: 0 }, asAdmin, "produce", topic, "first");
+  expect(await cli(asAdmin, "config", "unset", "topic/kept", "retention.ms")).toMatchObject(asks("1 hour"));
+
+  const login = [
+    "sasl.mechanism=SCRAM-SHA-512",
+    "sasl.username=owner",
+    `sasl.password=${(await cli(asAdmin, "user", "create", "owner")).out}`,
+  ];
+  const asOwner = file(
+    "owner.conf",
+    `bootstrap.servers=${address("LOGIN")}`,
+    "security.protocol=sasl_ssl",
+    `ssl.ca.location=${ca}`,
+    ...login,
+  );
+  expect(await cli(asAdmin, "acl", "add", "owner", "topic/kept", "--operation", "all")).toMatchObject({ code: 0 });
+  await eventually({ code: 0, out: "first\n" }, asOwner, "consume", "kept");
+  expect(await cli(asOwner, "config", "unset", "topic/kept", "retention.ms")).toMatchObject(asks("the retention of the brokers"));
+
+  expect(await cli(asAdmin, "config", "set", "broker", "log.retention.ms=3h")).toMatchObject({ code: 0 });
+  await eventually({ out: expect.stringContaining("10800000") }, asAdmin, "config", "get", "topic/inheriting", "retention.ms", "--json");
+  expect(await cli(asAdmin, "config", "unset", "broker", "log.retention.ms")).toMatchObject(asks("1 hour"));
 }, TEST_MS);

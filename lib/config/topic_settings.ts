@@ -113,7 +113,8 @@ export const topicSettings = [
   positive(
     "max.decompressed.message.bytes",
     RECORD_BYTES_MAX,
-    "Largest record that is accepted in a compressed batch, in decompressed size. With a value below the default, the broker decompresses each batch",
+    "Largest record that is accepted in a compressed batch, in decompressed size. With a value below the default, the broker decompresses each batch, " +
+      "up to this size plus four times max.message.bytes and at most 64 MiB. Prefer a small value, because that work delays other clients",
     {
       max: RECORD_BYTES_MAX,
       synonyms: broker("max.decompressed.message.bytes"),

@@ -85,10 +85,22 @@ test("every node describes the settings of the broker that the client sees", asy
   }
 });
 
-test("every node compares the id in ApiVersions with the id that it advertises", async () => {
-  const { clusterId } = cluster.node(1).controller.image;
+test("every node compares the cluster id in ApiVersions, and accepts a node id that was once shared", async () => {
   for (const client of clients) {
-    const errorFor = async (nodeId: number) => errorName((await client.call(ApiVersions, { ...SOFTWARE, clusterId, nodeId })).errorCode);
-    expect([await errorFor(1), await errorFor(2)]).toEqual(["NONE", "REBOOTSTRAP_REQUIRED"]);
+    const errorFor = async (clusterId: string | null, nodeId: number) =>
+      errorName((await client.call(ApiVersions, { ...SOFTWARE, clusterId, nodeId })).errorCode);
+    const { clusterId } = cluster.node(1).controller.image;
+    const errors = [await errorFor(clusterId, 1), await errorFor(clusterId, 0), await errorFor("another", 1)];
+    expect(errors).toEqual(["NONE", "NONE", "REBOOTSTRAP_REQUIRED"]);
   }
+});
+
+test("another node describes its settings while the broker that the client sees is down", async () => {
+  const { nodeId } = cluster.node(1).services;
+  await cluster.stop(1);
+  const { nodeRequests, io } = cluster.node(2).services;
+  for (let turn = 0; turn < 100_000 && nodeRequests!.canReach(nodeId); turn++) await nextTurn(io);
+  const resources = [{ resourceType: 4, resourceName: "1", configurationKeys: ["node.id"] }];
+  const { results } = await clients[1]!.call(DescribeConfigs, { resources, includeSynonyms: false, includeDocumentation: false });
+  expect(results).toMatchObject([{ errorCode: 0, resourceName: "1", configs: [{ value: "2" }] }]);
 });

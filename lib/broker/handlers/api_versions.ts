@@ -6,6 +6,7 @@
  *   version.
  * - Clients send the name and version of their software (v3). For an invalid name or version, the error is INVALID_REQUEST.
  * - A client can name the cluster and the node that it expects (v5). If it has reached another one, the error is REBOOTSTRAP_REQUIRED.
+ *   Behind a load balancer, any node id is accepted: the shared id changes with the members, and Java's producer would then stall for 30 s.
  * - The response also lists the feature levels that this broker supports, and the cluster's finalized levels.
  * Source: KIP-35, KIP-511, KIP-584, KIP-1242.
  */
@@ -26,7 +27,7 @@ import {
   VERSION_LEVELS,
   versionLevel,
 } from "../../state/mod.ts";
-import { visibleNodeId } from "../metadata/endpoints.ts";
+import { isBehindLoadBalancer, visibleNodeId } from "../metadata/endpoints.ts";
 import { anyone } from "../security/access/rules.ts";
 import { type AnyHandler, type Handler, handler } from "../handler.ts";
 
@@ -56,8 +57,9 @@ export function apiVersions(handlers: () => readonly AnyHandler[]): Handler<ApiV
         connection.clientSoftwareName = clientSoftwareName;
         connection.clientSoftwareVersion = clientSoftwareVersion;
       }
-      if (clusterId !== null && (clusterId !== image.clusterId || nodeId !== visibleNodeId(image, services.nodeId, connection))) {
-        return failure("REBOOTSTRAP_REQUIRED");
+      if (clusterId !== null) {
+        const isExpectedNode = nodeId === visibleNodeId(image, services.nodeId, connection) || isBehindLoadBalancer(image, connection);
+        if (clusterId !== image.clusterId || !isExpectedNode) return failure("REBOOTSTRAP_REQUIRED");
       }
       const apiKeys = connection.onlyBroker === null ? supported() : services.nodeRequests?.forwardable(supported()) ?? supported();
       return { errorCode: errorCode("NONE"), apiKeys, ...features(image, apiVersion) };

@@ -17,6 +17,7 @@ import {
 import { refused, type Row } from "../../state/mod.ts";
 import { resourceCode, resourceType } from "../config_resources.ts";
 import { configDenial, perItem } from "../security/access/rules.ts";
+import { visibleNodeId } from "../metadata/endpoints.ts";
 import { handler, type RequestContext } from "../handler.ts";
 import { settingsOf } from "../operations/settings_of.ts";
 
@@ -36,13 +37,14 @@ export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsRe
   api: DescribeConfigs,
   access: perItem("resources", "results", configDenial("describe-configs")),
 
-  async handle(request, { services, deadline }) {
+  async handle(request, context) {
+    const { services, deadline } = context;
     await services.controller.current(deadline);
     const results: Result[] = [];
     const topics = new Set<string>();
     let configs = 0;
     for (const resource of request.resources) {
-      const rows = configs < CONFIGS_MAX ? describe(resource, services) : TOO_MANY;
+      const rows = configs < CONFIGS_MAX ? describe(resource, context) : TOO_MANY;
       results.push(rows.ok ? result(resource, rows.value, request) : errorResult(resource, rows.error, rows.message));
       if (resource.resourceType === resourceCode("topic") && !topics.has(resource.resourceName)) topics.add(resource.resourceName);
       else configs += results.at(-1)!.configs.length;
@@ -56,10 +58,16 @@ export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsRe
   refuse: (request, error, message) => ({ results: request.resources.map((resource) => errorResult(resource, error, message)) }),
 });
 
-function describe({ resourceType: code, resourceName: name }: Resource, services: RequestContext["services"]): Row<readonly ConfigRow[]> {
+function describe(
+  { resourceType: code, resourceName: name }: Resource,
+  { services, connection }: RequestContext,
+): Row<readonly ConfigRow[]> {
   const type = resourceType(code);
   if (type === null) return refused("INVALID_REQUEST", `Cannot describe "${name}": resource type ${code} is not supported`);
-  const rows = settingsOf(type, name, services);
+  // Behind a load balancer, this node stands in for the only broker that the client sees, while that one cannot be reached.
+  const standsIn = type === "broker" && connection.onlyBroker !== null &&
+    name === String(visibleNodeId(services.controller.image, services.nodeId, connection));
+  const rows = settingsOf(type, standsIn ? String(services.nodeId) : name, services);
   // The rows for all brokers have only the values that were set for them.
   return rows.ok && name !== "" ? { ok: true, value: kafkaRows(type, rows.value, services.nodeSettings) } : rows;
 }

@@ -103,6 +103,7 @@ const BAD_RECORD_COST_BYTES = 1024;
 const TRUSTED_RECORDS_PER_BYTE = 4;
 /** Largest size of the length that precedes a record. */
 const LENGTH_BYTES_MAX = 5;
+const SMALLER_BATCHES = 'Send smaller batches, or raise "max.message.bytes". No batch may decompress to more than 64 MiB';
 const ZSTD_PRODUCE_VERSION_MIN = 7;
 
 const refuse = (error: KafkaErrorName, message: string, recordErrors: readonly BadRecord[] = []): BatchRefusal => ({
@@ -201,7 +202,7 @@ function unreadable(error: unknown, { recordCount }: BatchHeader, rules: BatchRu
     // If the records may all be small enough, MESSAGE_TOO_LARGE lets the producer split the batch.
     const hasLargeRecord = limitsRecords(rules) &&
       recordCount * (rules.maxDecompressedBytes + LENGTH_BYTES_MAX) <= decompressedBytesMax(rules);
-    return hasLargeRecord ? recordTooLarge(rules) : refuse("MESSAGE_TOO_LARGE", error.message);
+    return hasLargeRecord ? recordTooLarge(rules) : refuse("MESSAGE_TOO_LARGE", `${error.message}. ${SMALLER_BATCHES}`);
   }
   if (error instanceof CompressionUnavailable) return refuse("UNSUPPORTED_COMPRESSION_TYPE", error.message);
   throw error;

@@ -371,6 +371,7 @@ describe("barnabas health", () => {
   test("queries the HTTP API, and prints why a broker is not ready", async () => {
     const asked: string[] = [];
     const http = (status: number, text: string) => async (url: string) => {
+      if (url.startsWith("https:")) throw new Error("this port does not use TLS");
       asked.push(url);
       return { status, text };
     };

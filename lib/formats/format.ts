@@ -37,10 +37,18 @@ export interface SchemaNames {
 export interface ParsedSchema {
   /** The text that the registry stores and returns. It does not depend on white space, and parsing it gives the same text again. */
   readonly canonical: string;
-  /** Returns a canonical text that also does not depend on any order that has no meaning. */
+  /** Returns the text that Confluent's registry stores with `normalize=true`. It also does not depend on the order of keys. */
   normalized(): string;
-  /** Returns the schema for `?format=serialized`. Only Protobuf has this form: a FileDescriptorProto in base64. */
-  serialized?(): string;
+  /**
+   * Returns why the registry refuses this text as a new schema, although a stored one keeps working. Faults in the references do not count.
+   * A message names a declaration and not a line, so it is the same for each version that has the fault.
+   */
+  defects(): readonly string[];
+  /**
+   * Returns the text for the parameter `format` of the REST API, or undefined if this type has no such form. Avro has `resolved`: the canonical
+   * text with all references inline. Protobuf has `serialized`, a FileDescriptorProto in base64, and `ignore_extensions`.
+   */
+  formatted(format: string): string | undefined;
   /**
    * Returns why this schema cannot read all records of `writer`, which has the same type. The list may be shortened.
    * @throws {InvalidSchema} if the comparison needs too many steps.
@@ -60,7 +68,7 @@ export interface ParsedSchema {
   encode(json: string, messageName?: string): Uint8Array;
 }
 
-/** @throws {InvalidSchema} */
+/** Accepts all that Confluent's registry can have stored, within the limits. @throws {InvalidSchema} */
 export type ParseSchema = (source: SchemaSource) => ParsedSchema;
 
 /** A schema is malformed or exceeds a limit. */

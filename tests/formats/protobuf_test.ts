@@ -10,7 +10,7 @@ import { GROWING, LEGACY, ORDER, P3, parse } from "./protobuf_samples.ts";
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 const base64 = (file: MessageInitShape<typeof FileDescriptorProtoSchema>) =>
   Buffer.from(toBinary(FileDescriptorProtoSchema, create(FileDescriptorProtoSchema, file))).toString("base64");
-const descriptor = (text: string) => fromBinary(FileDescriptorProtoSchema, Buffer.from(parse(text).serialized!(), "base64"));
+const descriptor = (text: string) => fromBinary(FileDescriptorProtoSchema, Buffer.from(parse(text).formatted("serialized")!, "base64"));
 
 /** Returns the message of a refusal, or "accepted". Other errors fail the test. */
 function outcome(action: () => unknown): string {
@@ -84,10 +84,10 @@ describe("Protobuf descriptors", () => {
   });
 
   test("become text without loss", () => {
-    for (const serialized of [ORDER, LEGACY].map((text) => parse(text).serialized!())) {
-      expect(parse(parse(serialized).canonical).serialized!()).toBe(serialized);
+    for (const serialized of [ORDER, LEGACY].map((text) => parse(text).formatted("serialized")!)) {
+      expect(parse(parse(serialized).canonical).formatted("serialized")!).toBe(serialized);
     }
-    expect(parse(parse(ORDER).serialized!()).normalized()).toBe(parse(ORDER).normalized());
+    expect(parse(parse(ORDER).formatted("serialized")!).normalized()).toBe(parse(ORDER).normalized());
   });
 
   test("keep the index of a message after a map entry", () => {
@@ -187,7 +187,7 @@ describe("hostile Protobuf input", () => {
   });
 
   test("is refused, or gives texts that parse to themselves", () => {
-    const samples = [ORDER, LEGACY].flatMap((text) => [[text, "utf8"], [parse(text).serialized!(), "base64"]] as const);
+    const samples = [ORDER, LEGACY].flatMap((text) => [[text, "utf8"], [parse(text).formatted("serialized")!, "base64"]] as const);
     fc.assert(
       fc.property(fc.constantFrom(...samples), fc.nat(), fc.nat(), ([sample, encoding], to, from) => {
         const bytes = Buffer.from(sample, encoding);

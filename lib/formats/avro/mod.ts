@@ -24,6 +24,14 @@ class AvroSchema implements ParsedSchema {
     return readSchema(this.#source, true).text;
   }
 
+  defects(): readonly string[] {
+    return [];
+  }
+
+  formatted(): undefined {
+    return undefined;
+  }
+
   problemsReading(writer: this, names: SchemaNames): readonly Incompatibility[] {
     return problemsReading(this.#type, writer.#type, names);
   }

@@ -41,6 +41,14 @@ class JsonSchema implements ParsedSchema {
     return printJson(schema);
   }
 
+  defects(): readonly string[] {
+    return [];
+  }
+
+  formatted(): undefined {
+    return undefined;
+  }
+
   problemsReading(writer: this, names: SchemaNames): readonly Incompatibility[] {
     return findProblems(this.root, writer.root, names);
   }

@@ -43,8 +43,12 @@ class ProtobufSchema implements ParsedSchema {
     return text;
   }
 
-  serialized(): string {
-    return base64Encode(toBinary(FileDescriptorProtoSchema, this.#linked.file.proto));
+  defects(): readonly string[] {
+    return [];
+  }
+
+  formatted(format: string): string | undefined {
+    return format === "serialized" ? base64Encode(toBinary(FileDescriptorProtoSchema, this.#linked.file.proto)) : undefined;
   }
 
   problemsReading(writer: this, names: SchemaNames): readonly Incompatibility[] {

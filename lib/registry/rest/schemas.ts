@@ -43,7 +43,7 @@ export async function formatted(request: RegistryRequest, registry: Registry, fo
     throw new RegistryError("invalid-request", 'The format "resolved" is not supported: read the references of the schema instead');
   }
   if (format !== "serialized" || found.schemaType !== "PROTOBUF") return found;
-  return { ...found, schema: await schemaParser.use(registry, found, deadline, (parsed) => parsed.serialized!()) };
+  return { ...found, schema: await schemaParser.use(registry, found, deadline, (parsed) => parsed.formatted("serialized")!) };
 }
 
 const contextName = (subject: string): string => contextOf(subject).slice(1, -1) || ".";

@@ -4,7 +4,16 @@ import { ANONYMOUS, auditChange, isUnexpected } from "../broker/mod.ts";
 import { InvariantBroken, stopIfBroken } from "../io/mod.ts";
 import { InvalidSchema } from "../formats/mod.ts";
 import type { RegistryServices } from "../registry/mod.ts";
-import { errorResponse, MEDIA_TYPE, OnWriter, RegistryRequest, type Route, ROUTES, textResponse } from "../registry/rest/mod.ts";
+import {
+  errorResponse,
+  MEDIA_TYPE,
+  OnWriter,
+  RegistryRequest,
+  type Route,
+  ROUTES,
+  textResponse,
+  UNSUPPORTED_ROUTES,
+} from "../registry/rest/mod.ts";
 import { RegistryError } from "../registry/state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { HOW_TO_LOG_IN, loginRequired } from "./denial.ts";
@@ -35,6 +44,7 @@ export function forwardedRegistryApp(services: RegistryServices): App {
 function addRoutes(app: Hono, services: RegistryServices): void {
   for (const route of ROUTES) app.on(route.method, route.path, (context) => serve(services, route, context));
   for (const { path } of ROUTES) app.all(path, ({ req }) => errorResponse(405, `"${req.path}" does not support the method ${req.method}`));
+  for (const { path, message } of UNSUPPORTED_ROUTES) app.all(path, () => errorResponse(404, message));
   app.all("*", ({ req }) => errorResponse(404, `There is no "${req.path}": start with /subjects, /schemas, /config or /mode`));
   app.onError((error) => responseFor(services, error));
 }

@@ -2,6 +2,7 @@
  * The id with which a key or value names its schema, in Confluent's wire format: byte 0 and a 32-bit number, or byte 1 and a GUID. The id is
  * in a header of the record, or else at the start of the key or value.
  */
+import { createHash } from "node:crypto";
 import { CorruptRecords, type Cursor, readHeaders, readVarint, readVarlong, type RecordHeader } from "../protocol/mod.ts";
 
 /** A number, or a GUID. */
@@ -14,6 +15,13 @@ const GUID_BYTES = 17;
 
 export const guidText = (bytes: Uint8Array): string =>
   Buffer.from(bytes).toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+
+/** Returns the hash of the parts of a schema, joined without separators. Texts count as UTF-8. */
+export function digestOf(algorithm: "md5" | "sha256", parts: readonly (string | Uint8Array | undefined)[]): Buffer {
+  const hash = createHash(algorithm);
+  for (const part of parts) if (part !== undefined) hash.update(part);
+  return hash.digest();
+}
 
 function idAt(bytes: Uint8Array, at: number, length: number): SchemaId | null {
   if (length >= NUMBER_BYTES && bytes[at] === 0) return bytes[at + 1]! << 24 | bytes[at + 2]! << 16 | bytes[at + 3]! << 8 | bytes[at + 4]!;

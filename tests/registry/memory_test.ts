@@ -38,6 +38,14 @@ async function fill(rest: ReturnType<typeof restClient>, subjectOf: (number: num
   }
 }
 
+test("settings cannot grow beyond the limits either", async () => {
+  await using started = await startRegistry({ settings: SMALL_NODE });
+  await started.rest("PUT /config/a", { compatibility: "NONE" });
+  const put = (name: string) => started.rest("PUT /config/a", { [name]: { properties: { a: "x".repeat(300_000) } } });
+  expect(await put("defaultMetadata")).toHaveProperty("defaultMetadata");
+  expect(await put("overrideMetadata")).toMatchObject({ error_code: 42205 });
+});
+
 test("neither one topic nor one principal can use up the registry, and deletions make room", async () => {
   const users = { root: "root-secret", shop: "shop-secret" };
   await using started = await startRegistry({

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Admin, Broker, Cluster } from "../../mod.ts";
-import { ID, NOTE, OPTIONAL_NOTE, record, restClient, startRegistry } from "./support.ts";
+import { ID, NOTE, OPTIONAL_NOTE, record, restClient, schemaRecord, startRegistry, startWith } from "./support.ts";
 
 const codeOf = async (reply: Promise<{ error_code?: number }>) => (await reply).error_code;
 const uses = (subject: string, version = 1) => ({
@@ -30,11 +30,13 @@ test("equal schemas share an id, and are found by id, GUID, version and text", a
   expect(id).toBe(1);
   expect(await rest("POST /subjects/c/versions", { schema: '"string"' })).toMatchObject({ id, version: 1 });
   expect(await rest("POST /subjects/c/versions", { schema: '"string"' })).toMatchObject({ id, version: 1 });
-  for (const path of ["ids/1", `guids/${guid}`]) expect(await rest(`GET /schemas/${path}`)).toEqual({ guid, schema: '"string"' });
+  const fields = { guid, schemaType: "AVRO", schema: '"string"', deleted: false, ts: expect.any(Number) };
+  expect(await rest("GET /schemas/ids/1?subject=c")).toEqual({ subject: "c", version: 1, ...fields });
+  expect(await rest(`GET /schemas/guids/${guid}`)).toEqual(fields);
   expect(await rest("GET /schemas/ids/1/subjects")).toEqual(["a/b", "c"]);
   expect(await rest(`GET /schemas/guids/${guid}/ids`)).toEqual([{ context: ".", id }]);
   expect(await rest("GET /subjects/c/versions/-1/schema")).toBe("string");
-  expect(await rest("POST /subjects/c", { schema: '"string"' })).toEqual({ subject: "c", version: 1, id, guid, schema: '"string"' });
+  expect(await rest("POST /subjects/c", { schema: '"string"' })).toEqual({ subject: "c", version: 1, id, ...fields });
   expect(await rest("GET /schemas?offset=1&limit=1")).toMatchObject([{ subject: "c" }]);
 });
 
@@ -43,7 +45,6 @@ test("bad requests get Confluent's error codes", async () => {
   await started.rest("POST /subjects/a/versions", record([ID]));
   const cases: readonly (readonly [string, number, unknown?])[] = [
     ["GET /subjects/b/versions", 40401],
-    ["GET /subjects/a/versions/2", 40402],
     ["GET /schemas/ids/2", 40403],
     ["POST /subjects/a", 40403, record([])],
     ["DELETE /subjects/a?permanent=true", 40405],
@@ -55,7 +56,7 @@ test("bad requests get Confluent's error codes", async () => {
     ["POST /subjects/a/versions", 42201, uses("missing")],
     ["GET /subjects/a/versions/0", 42202],
     ["PUT /config", 42203, { compatibility: "SIDEWAYS" }],
-    ["PUT /config/a", 42203, { compatibility: "NONE", alias: "b" }],
+    ["PUT /config/a", 42203, { compatibility: "NONE", normalise: true }],
     ["PUT /mode", 42204, { mode: "X" }],
     ["PUT /mode", 42205, { mode: "IMPORT" }],
     ["POST /subjects/b/versions", 42205, { ...record([]), id: 7 }],
@@ -63,6 +64,17 @@ test("bad requests get Confluent's error codes", async () => {
     ["POST /subjects/a/versions", 400, "[".repeat(100_000) + "]".repeat(100_000)],
     ["DELETE /subjects/a?permanent=yes", 400],
     ["GET /associations/resources/-/orders", 404],
+    ["POST /associations:batch", 404, {}],
+    ["POST /contexts/x/subjects/a/versions/1/tags", 404, {}],
+    ["POST /compatibility/subjects/b/versions/1", 40402, record([])],
+    ["POST /subjects/a/versions", 42201, { ...record([]), propagateSchemaTags: true }],
+    ["POST /subjects/a/versions?format=pretty", 400, record([])],
+    ["GET /subjects/a/versions/2", 40402],
+    ["GET /subjects/a/versions/1?findTags=PII", 400],
+    ["GET /schemas?lifecycle=STRONG", 400],
+    ["PUT /config", 42203, { validateFields: true }],
+    ["PUT /config", 42203, { compatibilityPolicy: "LENIENT" }],
+    ["PUT /mode", 42204, {}],
     ["PUT /subjects", 405],
   ];
   for (const [request, error_code, body] of cases) {
@@ -140,6 +152,41 @@ test("deletion has two steps, and respects references", async () => {
   expect(await rest("POST /subjects/item/versions", record([ID], "Item"))).toMatchObject({ id: 1, version: 2 });
 });
 
+test("a deleted version cannot get a new reference, and keeps the settings of its subject until it is gone", async () => {
+  await using started = await startRegistry();
+  const { rest } = started;
+  for (const fields of [[ID], []]) await rest("POST /subjects/item/versions", record(fields, "Item"));
+  expect(await rest("PUT /config/item", { compatibility: "FULL", validateNewSchemas: true, validateFields: false }))
+    .toEqual({ compatibility: "FULL", validateNewSchemas: true, validateFields: false });
+  await rest("DELETE /subjects/item/versions/1");
+  expect(await rest("GET /subjects/item/versions?deletedAsNegative=true")).toEqual([-1, 2]);
+  expect(await codeOf(rest("POST /subjects/order/versions", uses("item")))).toBe(42201);
+  await rest("DELETE /subjects/item");
+  expect(await rest("GET /config/item")).toMatchObject({ compatibilityLevel: "FULL" });
+  await rest("DELETE /subjects/item?permanent=true");
+  expect(await codeOf(rest("GET /config/item"))).toBe(40408);
+});
+
+test("a stored reference to version -1 means the latest version", async () => {
+  await using started = await startWith([schemaRecord("item", 3, 1, record([ID], "Item")), schemaRecord("order", 1, 2, uses("item", -1))]);
+  expect(await started.rest("POST /subjects/order/versions", uses("item", -1))).toMatchObject({ id: 2 });
+});
+
+test("parameters and metadata routes that tools use", async () => {
+  await using started = await startRegistry();
+  const { rest } = started;
+  await rest("POST /subjects/:.x:item/versions", record([ID], "Item"));
+  await rest("POST /subjects/:.x:order/versions", uses("item"));
+  expect(await rest("GET /schemas/ids/2?subject=order&referenceFormat=qualified")).toMatchObject(uses(":.x:item"));
+  expect(await rest("GET /schemas/ids/1?subject=item&fetchMaxId=true")).toMatchObject({ maxId: 2 });
+  expect(await rest("GET /subjects?limit=0")).toHaveLength(2);
+  expect(await rest("POST /compatibility/subjects/a/versions?verbose=true", { schema: "{" })).toMatchObject({ is_compatible: false });
+  await rest("PUT /mode/a", { mode: "READONLY" });
+  await rest("PUT /mode/a", { mode: null });
+  expect(await codeOf(rest("GET /mode/a"))).toBe(40409);
+  expect([await rest("POST /", {}), (await rest("GET /v1/metadata/id")).scope.clusters["kafka-cluster"]]).toEqual([{}, expect.any(String)]);
+});
+
 test("the id of a permanently deleted schema stays reserved after compaction", async () => {
   await using first = await startRegistry();
   await first.rest("POST /subjects/a/versions", record([ID]));
@@ -172,30 +219,33 @@ test("IMPORT keeps ids and versions, READONLY refuses changes, and a context has
 });
 
 test("the records of another registry are read, and new ones have their format", async () => {
-  await using started = await startRegistry();
-  const { rest, broker } = started;
-  const key = (subject: string, version: number) => `{"keytype":"SCHEMA","subject":"${subject}","version":${version},"magic":1}`;
-  const stored = (subject: string, id: number, schema: string) => ({
-    key: key(subject, 1),
-    value: JSON.stringify({ subject, version: 1, id, schema, deleted: false }),
-  });
+  const stored = (subject: string, id: number, schema: string) => schemaRecord(subject, 1, id, { schema });
   // A mirror can also bring records that no registry reads.
-  await broker.createTopic("_schemas", { configs: { "allow.loss.of": "schemas" } });
-  await broker.produce("_schemas", [
+  await using started = await startWith([
     { key: '{"keytype":"NOOP","magic":0}', value: null },
     { key: "garbage", value: "garbage" },
     stored("a", 7, '{ "type": "int" }'),
     stored("conflict", 7, '"string"'),
     stored("deleted", 8, '"string"'),
+    schemaRecord("plugin", 1, 9, { schemaType: "XML", schema: "<a/>" }),
     { key: '{"keytype":"DELETE_SUBJECT","subject":"deleted","magic":0}', value: '{"subject":"deleted","version":1}' },
     { key: '{"keytype":"CONFIG","subject":null,"magic":0}', value: '{"compatibilityLevel":"NONE"}' },
   ]);
+  const { rest, broker } = started;
   expect(await rest("GET /subjects")).toEqual(["a"]);
   expect(await rest("POST /subjects/a/versions", { schema: '"int"' })).toMatchObject({ id: 7 });
   await rest("POST /subjects/a/versions", { schema: '"bytes"' });
   const last = (await broker.records("_schemas")).at(-1)!;
-  expect(last.key).toBe(key("a", 2));
-  expect(JSON.parse(last.value!)).toEqual({ subject: "a", version: 2, id: 9, guid: expect.any(String), schema: '"bytes"', deleted: false });
+  expect(last.key).toBe('{"keytype":"SCHEMA","subject":"a","version":2,"magic":1}');
+  expect(JSON.parse(last.value!)).toEqual({
+    subject: "a",
+    version: 2,
+    id: 10,
+    guid: expect.any(String),
+    schemaType: "AVRO",
+    schema: '"bytes"',
+    deleted: false,
+  });
 });
 
 test("_schemas has one compacted partition", async () => {

@@ -29,3 +29,17 @@ export async function startRegistry(options: Partial<BrokerOptions> = {}) {
   const broker = await Broker.start({ storage: "memory", schemaRegistry: true, ...options });
   return { broker, rest: restClient(broker.schemaRegistryUrl!), [Symbol.asyncDispose]: () => broker.close() };
 }
+
+/** Returns the record of `_schemas` in which Confluent's registry stores a version. */
+export const schemaRecord = (subject: string, version: number, id: number, fields: object) => ({
+  key: JSON.stringify({ keytype: "SCHEMA", subject, version, magic: 1 }),
+  value: JSON.stringify({ subject, version, id, deleted: false, ...fields }),
+});
+
+/** Starts a registry whose topic has the records of another one, as after a mirror. */
+export async function startWith(records: readonly { key: string; value: string | null }[]) {
+  const started = await startRegistry();
+  await started.broker.createTopic("_schemas", { configs: { "allow.loss.of": "schemas" } });
+  await started.broker.produce("_schemas", records);
+  return started;
+}

@@ -152,6 +152,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       protocol: "record batches and error names",
       state: "the metadata image, and the protection of `_schemas`",
       telemetry: "logs",
+      version: "shows the version",
     },
     packages: { "hono": "the type of a request", "@hono/zod-openapi": "validates request bodies" },
   },

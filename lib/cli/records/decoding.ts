@@ -31,9 +31,9 @@ export function decoderOf(context: Context, flags: FlagValues<typeof DECODE_FLAG
   const only = flags["decode-only"];
   if (!flags.decode && only === null) return null;
   const registry = new RegistryClient(context, flags.registry);
-  const schemas = new Map<SchemaId, Promise<ParsedSchema>>();
-  const load = async (id: SchemaId) => {
-    const schema = await registry.withId(id).catch(nullFor(RegistryCode.unknownSchema));
+  const schemas = new Map<string, Promise<ParsedSchema>>();
+  const load = async (id: SchemaId, subject: string) => {
+    const schema = await registry.withId(id, subject).catch(nullFor(RegistryCode.unknownSchema));
     if (schema === null) throw new InvalidSchema("the registry does not have this schema");
     return await registry.parse(schema);
   };
@@ -42,9 +42,11 @@ export function decoderOf(context: Context, flags: FlagValues<typeof DECODE_FLAG
       const encoded = encodedPart(record, part);
       if (encoded === null) continue;
       const { id, payload } = encoded;
-      if (!schemas.has(id) && schemas.set(id, load(id)).size > SCHEMAS_MAX) schemas.delete(schemas.keys().next().value!);
+      const subject = `${record.topic}-${part}`;
+      const key = `${id} ${subject}`;
+      if (!schemas.has(key) && schemas.set(key, load(id, subject)).size > SCHEMAS_MAX) schemas.delete(schemas.keys().next().value!);
       try {
-        record = { ...record, [part]: Buffer.from((await schemas.get(id)!).decode(payload)) };
+        record = { ...record, [part]: Buffer.from((await schemas.get(key)!).decode(payload)) };
       } catch (error) {
         if (!(error instanceof InvalidSchema || error instanceof InvalidPayload)) throw error;
         const message =

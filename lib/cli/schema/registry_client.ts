@@ -118,8 +118,9 @@ export class RegistryClient {
     return this.#schema(`/subjects/${inPath(subject)}/versions/${version ?? "latest"}?deleted=${withDeleted}`);
   }
 
-  withId(id: SchemaId): Promise<Schema> {
-    return this.#schema(`/schemas/${typeof id === "number" ? "ids" : "guids"}/${id}`);
+  /** @param subject chooses the context, if several have the id. */
+  withId(id: SchemaId, subject = ""): Promise<Schema & { readonly subject?: string }> {
+    return this.#schema(`/schemas/${typeof id === "number" ? "ids" : "guids"}/${id}?subject=${encodeURIComponent(subject)}`);
   }
 
   async #schema<S extends Schema>(path: string): Promise<S> {

@@ -75,7 +75,7 @@ function recordsWithoutSchema(payload: Uint8Array, topic: TopicImage, registry: 
   const errors = new Map<number, BadRecord>();
   for (const part of ["key", "value"] as const) {
     if (!requiresId(topic, part)) continue;
-    const subject = `${topic.name}-${part}`;
+    const subject = registry.aliased(`${topic.name}-${part}`);
     let accepted: SchemaId | undefined;
     forEachSchemaId(payload, part, (id, batchIndex) => {
       if (id === accepted || errors.size >= RECORD_ERRORS_MAX) return;

@@ -4,7 +4,7 @@ import { type Deadline, narrow } from "../../io/mod.ts";
 import { InvalidPayload, InvalidSchema, type RecordPart, type SchemaId, splitSchemaId } from "../../formats/mod.ts";
 import { forEachRecord, type RecordHeader, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { RegistryServices } from "../services.ts";
-import { type Registry, RegistryError, type SchemaVersion } from "../state/mod.ts";
+import { isFoundIn, type Registry, RegistryError, type SchemaVersion } from "../state/mod.ts";
 import { SubjectAccess } from "../subject_access.ts";
 
 /** Time after which the remaining records of a request are not decoded. */
@@ -50,7 +50,9 @@ export class SchemaDecoder {
   readonly #topic: string;
   readonly #access: SubjectAccess;
   readonly #deadline: Deadline;
-  readonly #found = new Map<SchemaId, FoundSchema>();
+  readonly #found = { key: new Map<SchemaId, FoundSchema>(), value: new Map<SchemaId, FoundSchema>() };
+  /** Number of ids that only other subjects than those of the topic have. Only the first one waits for a newer copy of the registry. */
+  #foreignIds = 0;
   /** The registry in which an id was missing, and the problem of such ids. Further ids cause no request to the leader of `_schemas`. */
   #afterMiss: { readonly registry: Registry; readonly problem: string } | null = null;
   #turnEndsAt = -Infinity;
@@ -75,10 +77,9 @@ export class SchemaDecoder {
       const split = record[part] && splitSchemaId(part, record[part], record.headers);
       if (split === null) continue;
       const { id, payload } = split;
-      if (!this.#found.has(id)) this.#found.set(id, await this.#find(id));
-      const { visible, schema } = this.#found.get(id)!;
-      const own = `${this.#topic}-${part}`;
-      const { subject = null, version = null } = visible.findLast(({ subject }) => subject === own) ?? visible[0] ?? {};
+      if (!this.#found[part].has(id)) this.#found[part].set(id, await this.#find(id, `${this.#topic}-${part}`));
+      const { visible, schema } = this.#found[part].get(id)!;
+      const { subject = null, version = null } = visible[0] ?? {};
       decoded[part] = { schemaId: id, subject, version, ...await this.#toJson(schema, payload) };
     }
     return decoded;
@@ -101,9 +102,9 @@ export class SchemaDecoder {
     }
   }
 
-  async #find(id: SchemaId): Promise<FoundSchema> {
-    const registry = this.#afterMiss?.registry ?? await this.#registryFor(id);
-    const versions = registry.withId(id);
+  async #find(id: SchemaId, subject: string): Promise<FoundSchema> {
+    const registry = this.#afterMiss?.registry ?? await this.#registryFor(id, subject);
+    const versions = registry.withId(id, registry.aliased(subject));
     const visible = versions.filter(({ subject }) => this.#access.maySee(subject));
     if (versions.length === 0) return { visible, schema: this.#afterMiss?.problem ?? UNKNOWN_ID };
     if (!this.#access.mayRead(registry, versions)) {
@@ -113,13 +114,14 @@ export class SchemaDecoder {
   }
 
   /** Returns this node's copy of the registry. Tries to update the copy first if it lacks the id. */
-  async #registryFor(id: SchemaId): Promise<Registry> {
+  async #registryFor(id: SchemaId, subject: string): Promise<Registry> {
     const { io, schemas } = this.#services;
     const now = io.clock.mono();
     // A silent leader must leave time for the schemas that this node has.
     const deadline = narrow(this.#deadline, "admin.schemas", now, (this.#deadline.at - now) / 2);
     let registry!: Registry;
-    const problem = await schemas.find(deadline, (copy) => (registry = copy).withId(id)[0])
+    const isFinal = (known: SchemaVersion) => isFoundIn(registry.aliased(subject), known) || this.#foreignIds++ > 0;
+    const problem = await schemas.find(deadline, (copy) => (registry = copy).withId(id, copy.aliased(subject))[0], isFinal)
       .then((found) => found === undefined ? UNKNOWN_ID : null, problemOf);
     if (problem !== null) this.#afterMiss = { registry, problem };
     return registry;

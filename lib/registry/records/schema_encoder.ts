@@ -4,7 +4,7 @@ import { InvalidPayload, InvalidSchema, type ParsedSchema, type RecordPart, spli
 import type { Deadline } from "../../io/mod.ts";
 import type { RecordHeader } from "../../protocol/mod.ts";
 import type { RegistryServices } from "../services.ts";
-import { type Registry, storedName, versionOf } from "../state/mod.ts";
+import { type Registry, storedName, subjectWith, versionOf } from "../state/mod.ts";
 import { SubjectAccess } from "../subject_access.ts";
 
 export interface ToEncode {
@@ -41,8 +41,8 @@ export class SchemaEncoder {
   async encode(part: RecordPart, given: ToEncode, headers: readonly RecordHeader[]): Promise<Uint8Array> {
     const { schemas, schemaParser } = this.#services;
     const { data, message, version: wanted = "latest" } = given;
-    const subject = storedName(given.subject ?? `${this.#topic}-${part}`);
     const registry = this.#registry ??= await schemas.current(this.#deadline);
+    const subject = subjectWith(registry, registry.aliased(storedName(given.subject ?? `${this.#topic}-${part}`)), wanted);
     this.#access.checkVersion(registry, subject, wanted);
     const version = versionOf(registry, subject, wanted);
     try {

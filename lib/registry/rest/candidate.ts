@@ -1,7 +1,19 @@
-/** A schema that a client has sent for a subject. Finds an equal version, and compares the schema with earlier ones. */
-import { InvalidSchema, type ParsedSchema, type SchemaReference, sortedJson } from "../../formats/mod.ts";
-import { referencedName, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
-import { hashOf, sourceIn } from "../topic/schema_parser.ts";
+/** A schema that a client has sent for a subject. Finds an equal version, and decides whether the schema may become a new one. */
+import { InvalidSchema, type ParsedSchema, type SchemaReference } from "../../formats/mod.ts";
+import {
+  contractOfNewVersion,
+  type DataContract,
+  fingerprintOf,
+  isSameContract,
+  referencedName,
+  type Registry,
+  type SchemaVersion,
+  sortedJson,
+  type SubjectSchema,
+  versionPropertyOf,
+  versionsToCompare,
+} from "../state/mod.ts";
+import { hashOf, sourceIn, type TextForm, textOf } from "../topic/schema_parser.ts";
 import { type SchemaBody, schemaBody } from "./bodies.ts";
 import type { RegistryRequest } from "./request.ts";
 
@@ -11,6 +23,7 @@ export class Candidate {
   readonly #request: RegistryRequest;
   readonly #registry: Registry;
   readonly #parsed: ParsedSchema;
+  #hash: string | undefined;
 
   /** @param schema as it would be stored. */
   private constructor(
@@ -26,42 +39,107 @@ export class Candidate {
   }
 
   /** @throws {InvalidSchema} @throws {RegistryError} */
-  static async of(request: RegistryRequest, registry: Registry): Promise<Candidate> {
-    const { subject, deadline, services: { schemaParser } } = request;
-    const body = await schemaParser.step(deadline, () => schemaBody(request.body));
-    // A producer that registers its schema must not remove the rules of the subject, such as the encryption of a field.
-    const latest = registry.mode(subject) === "IMPORT" ? undefined : registry.versions(subject).at(-1);
-    const { schemaType, metadata = latest?.metadata, ruleSet = latest?.ruleSet } = body;
-    const references = await schemaParser.step(deadline, () => checkedReferences(request, registry, body.references ?? []));
-    const sent = { subject, schemaType, schema: body.schema, references, metadata, ruleSet };
+  static async of(request: RegistryRequest, registry: Registry, subject: string): Promise<Candidate> {
+    const { deadline, services: { schemaParser } } = request;
+    const [body, sent] = await schemaParser.step(deadline, () => {
+      const body = completed(schemaBody(request.body), registry, subject);
+      const { schemaType, schema, references = [] } = body;
+      const { metadata, ruleSet } = registry.mode(subject) === "IMPORT" ? body : contractOfNewVersion(registry, subject, body);
+      const checked = references.map((reference) => checkedReference(request, registry, subject, reference));
+      return [body, { subject, schemaType, schema, references: checked, metadata, ruleSet }] as const;
+    });
     const parsed = await schemaParser.parse(registry, sent, deadline);
-    const schema = normalizes(request, registry)
-      ? { ...sent, schema: await schemaParser.step(deadline, () => parsed.normalized()), references: byName(references) }
-      : { ...sent, schema: parsed.canonical };
+    const form = formOf(request, registry, subject);
+    const references = form === "normalized" ? normalizedReferences(sent.references) : sent.references;
+    const schema = { ...sent, references, schema: await schemaParser.step(deadline, () => textOf(parsed, form)) };
     // The stored text may be longer than the sent one, and must also be within the limit.
     sourceIn(registry, schema);
     return new Candidate(request, registry, parsed, body, schema);
   }
 
-  /** Returns the newest of `versions` that has this schema. Metadata and rules count only if the client has sent them. */
-  async findIn(versions: readonly SchemaVersion[]): Promise<SchemaVersion | undefined> {
+  /** Returns the version that a lookup finds: with the metadata and rules as they were sent, or else as a new version would get them. */
+  lookUp(versions: readonly SchemaVersion[]): Promise<SchemaVersion | undefined> {
+    return this.#find(versions, [this.body, this.schema]);
+  }
+
+  /** Returns the version that makes a registration unnecessary. */
+  registered(): Promise<SchemaVersion | undefined> {
+    const { id, version } = this.body;
+    const { defaultMetadata, defaultRuleSet, overrideMetadata, overrideRuleSet } = this.#registry.config(this.schema.subject);
+    const all = this.#registry.versions(this.schema.subject);
+    const numbered = version === -1 ? all.slice(-1) : all.filter((one) => (version ?? one.version) === one.version);
+    const versions = numbered.filter((one) => (id ?? one.id) === one.id);
+    // A version from before such a setting may lack what the setting adds.
+    const hasAdditions = (defaultMetadata ?? defaultRuleSet ?? overrideMetadata ?? overrideRuleSet) !== undefined;
+    return hasAdditions ? this.#find(versions, [this.schema]) : this.lookUp(versions);
+  }
+
+  /** Tries one contract after the other. Prefers an identical version to one in another layout, and a newer one to an older one. */
+  async #find(versions: readonly SchemaVersion[], contracts: readonly DataContract[]): Promise<SchemaVersion | undefined> {
     const { deadline, services: { schemaParser } } = this.#request;
-    const form = normalizes(this.#request, this.#registry) ? "normalized" : "canonical";
-    const { metadata, ruleSet } = this.body;
-    const restOf = (one: SubjectSchema) => sortedJson([byName(one.references), metadata && one.metadata, ruleSet && one.ruleSet]);
-    const [rest, hash] = [restOf(this.schema), hashOf(this.schema.schema)];
-    for (const version of versions.filter(({ schemaType }) => schemaType === this.schema.schemaType).reverse()) {
-      const isSameText = version.schema === this.schema.schema ||
-        await schemaParser.hashOfText(this.#registry, version, form, deadline) === hash;
-      if (isSameText && await schemaParser.step(deadline, () => restOf(version) === rest)) return version;
+    // With a higher number in its metadata, a client asks for a new version.
+    const oldest = Number(versionPropertyOf(this.body)) || 0;
+    for (const { metadata, ruleSet } of contracts) {
+      const fingerprint = await schemaParser.step(deadline, () => fingerprintOf({ ...this.schema, metadata, ruleSet }));
+      const identical = versions.findLast((one) => one.fingerprint === fingerprint);
+      if (identical !== undefined) return identical;
+      for (const version of versions.filter((one) => one.version >= oldest).reverse()) {
+        const isEqual = await this.#hasSameText(version) &&
+          await schemaParser.step(deadline, () => isSameContract({ metadata, ruleSet }, version));
+        if (isEqual) return version;
+      }
     }
     return undefined;
   }
 
-  /** Returns the problems with the first of `versions` that is incompatible at the subject's level. Each names a field and a rule. */
-  async problemsWith(versions: readonly SchemaVersion[]): Promise<readonly string[]> {
+  async #hasSameText(version: SchemaVersion): Promise<boolean> {
+    const { deadline, services: { schemaParser } } = this.#request;
+    const { subject, schemaType, schema, references } = this.schema;
+    if (version.schemaType !== schemaType) return false;
+    // Generated Java classes have their Avro schema with all types inline.
+    const isInline = schemaType === "AVRO" && references.length === 0 && version.references.length > 0;
+    if (!isInline && version.references.length !== references.length) return false;
+    const form = formOf(this.#request, this.#registry, subject);
+    const isSame = version.schema === schema ||
+      await schemaParser.hashOfText(this.#registry, version, form, isInline, deadline) === (this.#hash ??= hashOf(schema));
+    return isSame && (isInline || await schemaParser.step(deadline, () => this.#targetsOf(version) === this.#targetsOf(this.schema)));
+  }
+
+  /** Returns a text that is equal for schemas whose references name the same versions. */
+  #targetsOf(schema: SubjectSchema): string {
+    const targets = schema.references.map((one) => [one.name, this.#registry.resolve(one, schema)] as const);
+    return sortedJson(targets.map(([name, target]) => [name, target?.subject, target?.version]).sort());
+  }
+
+  /**
+   * Applies the rules for new schemas. A schema from another registry may break them, so a defect is accepted if the subject already has it.
+   * @throws {InvalidSchema}
+   */
+  async validate(): Promise<void> {
+    const [registry, { subject, references }] = [this.#registry, this.schema];
+    const { deadline, services: { schemaParser } } = this.#request;
+    if (registry.config(subject).validateNewSchemas === false) return;
+    const deleted = references.find((reference) => registry.resolve(reference, this.schema)?.deleted);
+    if (deleted !== undefined) {
+      throw new InvalidSchema(
+        `The reference "${deleted.name}" names a deleted version of subject "${deleted.subject}": use another version`,
+      );
+    }
+    const defects = await schemaParser.step(deadline, () => this.#parsed.defects());
+    if (defects.length === 0) return;
+    const versions = registry.versions(subject, true);
+    const latest = versions.findLast((one) => !one.deleted);
+    const known = new Set(latest && await this.#use(latest, (parsed) => parsed.defects()));
+    const defect = defects.find((one) => !known.has(one));
+    if (defect === undefined) return;
+    for (const version of versions) if (await this.#hasSameText(version)) return;
+    throw new InvalidSchema(defect);
+  }
+
+  /** Returns the problems with the first of `earlier` that is incompatible at the subject's level. Each names a field and a rule. */
+  async problemsWith(earlier: readonly SchemaVersion[]): Promise<readonly string[]> {
     const level = this.#registry.config(this.schema.subject).compatibilityLevel;
-    for (const version of level === "NONE" ? [] : versions) {
+    for (const version of versionsToCompare(this.#registry, this.schema, earlier)) {
       const problems = await this.#compare(version, !level.startsWith("FORWARD"), !level.startsWith("BACKWARD"));
       if (problems.length > 0) return problems.slice(0, PROBLEMS_MAX);
     }
@@ -69,35 +147,57 @@ export class Candidate {
   }
 
   async #compare(version: SchemaVersion, isBackward: boolean, isForward: boolean): Promise<readonly string[]> {
-    const { deadline, services: { schemaParser } } = this.#request;
     const name = `version ${version.version}`;
     if (version.schemaType !== this.schema.schemaType) {
       return [`The new schema is ${this.schema.schemaType}, but ${name} is ${version.schemaType} (SCHEMA_TYPE_CHANGED)`];
     }
-    const use = <T>(work: (stored: ParsedSchema) => T) => schemaParser.use(this.#registry, version, deadline, work);
-    await use(() => {}).catch((error) => {
-      throw error instanceof InvalidSchema ? new InvalidSchema(`Cannot compare it with ${name}: ${error.message}`) : error;
-    });
+    const use = <T>(work: (stored: ParsedSchema) => T) => this.#use(version, work);
     const problems = [
       ...isBackward ? await use((stored) => this.#parsed.problemsReading(stored, { reader: "the new schema", writer: name })) : [],
       ...isForward ? await use((stored) => stored.problemsReading(this.#parsed, { reader: name, writer: "the new schema" })) : [],
     ];
     return problems.map(({ path, message, rule }) => `${path}: ${message} (${rule})`);
   }
+
+  #use<T>(version: SchemaVersion, work: (stored: ParsedSchema) => T): Promise<T> {
+    const { deadline, services: { schemaParser } } = this.#request;
+    return schemaParser.use(this.#registry, version, deadline, work).catch((error) => {
+      throw error instanceof InvalidSchema
+        ? new InvalidSchema(`Cannot compare it with version ${version.version}: ${error.message}`)
+        : error;
+    });
+  }
 }
 
-const normalizes = (request: RegistryRequest, registry: Registry): boolean =>
-  request.flag("normalize") || registry.config(request.subject).normalize === true;
+const formOf = (request: RegistryRequest, registry: Registry, subject: string): TextForm =>
+  request.flag("normalize") || registry.config(subject).normalize ? "normalized" : "canonical";
 
-const byName = (references: readonly SchemaReference[]) => references.toSorted((a, b) => a.name < b.name ? -1 : 1);
+/** Fills in the schema of a body that changes only metadata or rules, and drops fields that stand for nothing. */
+function completed(body: SchemaBody, registry: Registry, subject: string): SchemaBody {
+  const isImport = registry.mode(subject) === "IMPORT";
+  const latest = isImport ? undefined : registry.versions(subject).at(-1);
+  const id = body.id === 0 && !isImport ? undefined : body.id;
+  // The free edition of Confluent's registry drops rule sets, so its schemas lack the empty one that a client may send.
+  const isNeedless = body.ruleSet !== undefined && Object.keys(body.ruleSet).length === 0 && !isImport && latest?.ruleSet === undefined;
+  const ruleSet = isNeedless ? undefined : body.ruleSet;
+  if (body.schema !== "") return { ...body, id, ruleSet };
+  if (latest === undefined || (body.metadata ?? body.ruleSet ?? body.version) === undefined) {
+    throw new InvalidSchema('The field "schema" is empty. Leave it out only to change the metadata or rules of an existing subject');
+  }
+  return { ...body, id, ruleSet, schema: latest.schema, schemaType: latest.schemaType, references: [...latest.references] };
+}
 
-/** Checks that the caller may read each reference, and replaces version -1 with the latest one. */
-function checkedReferences({ access, subject }: RegistryRequest, registry: Registry, references: readonly SchemaReference[]) {
-  return references.map((reference) => {
-    const name = referencedName(reference.subject, subject);
-    const version = reference.version === -1 ? registry.versions(name).at(-1)?.version ?? -1 : reference.version;
-    access.checkVersion(registry, name, version);
-    if (registry.version(name, version) !== undefined) return { ...reference, version };
-    throw new InvalidSchema(`The reference "${reference.name}" names version ${version} of subject "${name}": register that version first`);
-  });
+/** Returns the references in the order of Confluent's registry. The GUID depends on it. */
+function normalizedReferences(references: readonly SchemaReference[]): readonly SchemaReference[] {
+  const distinct = new Map(references.map((one) => [sortedJson(one), one])).values();
+  return [...distinct].sort((a, b) => a.subject === b.subject ? a.version - b.version : a.subject < b.subject ? -1 : 1);
+}
+
+/** Checks that the caller may read a reference, and replaces version -1 with the latest one. */
+function checkedReference({ access }: RegistryRequest, registry: Registry, parent: string, reference: SchemaReference): SchemaReference {
+  const name = referencedName(reference.subject, parent);
+  const version = reference.version === -1 ? registry.versions(name).at(-1)?.version ?? -1 : reference.version;
+  access.checkVersion(registry, name, version);
+  if (registry.version(name, version) !== undefined) return { ...reference, version };
+  throw new InvalidSchema(`The reference "${reference.name}" names version ${version} of subject "${name}": register that version first`);
 }

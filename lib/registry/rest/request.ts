@@ -1,9 +1,17 @@
-/** A request of Confluent's REST API, and the form of a route. Unlike the `/v1` API, this one ignores unknown fields and parameters. */
+/** A request of Confluent's REST API, and the form of a route. Unlike the `/v1` API, this one ignores unknown parameters. */
 import type { HonoRequest } from "hono";
 import type { Call } from "../../broker/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { AclOperation, NodeId } from "../../protocol/mod.ts";
-import { type Registry, type RegistryDecision, RegistryError, SCHEMA_ID_MAX, storedName, type VersionName } from "../state/mod.ts";
+import {
+  referencedName,
+  type Registry,
+  type RegistryDecision,
+  RegistryError,
+  SCHEMA_ID_MAX,
+  storedName,
+  type VersionName,
+} from "../state/mod.ts";
 import type { RegistryServices } from "../services.ts";
 import { SubjectAccess } from "../subject_access.ts";
 import { schemaWriter } from "../topic/schema_topic.ts";
@@ -39,9 +47,28 @@ export class RegistryRequest {
     this.deadline = call.deadline;
   }
 
-  /** The subject or context in the path. Empty if there is none. */
+  /** The prefix of the context in the base URL `/contexts/NAME`. Empty for the default context. */
+  get context(): string {
+    const name = (this.http.param("context") ?? "").replace(/^:?\.?|:$/g, "");
+    if (name.includes(":")) throw new RegistryError("invalid-request", `The context "${name}" has a colon: remove it`);
+    return storedName(`:.${name}:`);
+  }
+
+  /** The subject in the path, or else the context. */
   get subject(): string {
-    return storedName(this.http.param("subject") ?? "");
+    return this.qualified(this.http.param("subject") ?? "");
+  }
+
+  /** Puts a name without a context into that of the base URL. A context may lack its last colon. */
+  qualified(name: string): string {
+    return referencedName(/^:\.[^:]*$/.test(name) ? `${name}:` : name, this.context);
+  }
+
+  /** Returns the subject in the path, or the target if it is an alias. The caller needs the permission for both. */
+  target(registry: Registry, operation: AclOperation): string {
+    const target = registry.aliased(this.subject);
+    if (target !== this.subject) this.access.check(operation, target);
+    return target;
   }
 
   get version(): VersionName {
@@ -52,16 +79,21 @@ export class RegistryRequest {
   }
 
   flag(name: string): boolean {
-    const text = this.http.query(name)?.toLowerCase() || "false";
-    if (text !== "true" && text !== "false") throw new RegistryError("invalid-request", `The parameter "${name}" must be true or false`);
-    return text === "true";
+    return this.choice(name, ["false", "true"]) === "true";
   }
 
-  /** Applies the parameters `offset` and `limit`. A negative limit means all. */
+  /** Returns a parameter that has one of these values. The first one is its default. */
+  choice(name: string, values: readonly string[]): string {
+    const text = this.http.query(name)?.trim().toLowerCase() || values[0]!;
+    if (values.includes(text)) return text;
+    throw new RegistryError("invalid-request", `The parameter "${name}" must be one of ${values.join(", ")}`);
+  }
+
+  /** Applies the parameters `offset` and `limit`. A limit below 1 means all. */
   page<T>(items: readonly T[]): readonly T[] {
     const [offset, limit] = [Number(this.http.query("offset") || 0), Number(this.http.query("limit") || -1)];
     if (Number.isInteger(offset) && offset >= 0 && Number.isInteger(limit)) {
-      return items.slice(offset, limit < 0 ? undefined : offset + limit);
+      return items.slice(offset, limit < 1 ? undefined : offset + limit);
     }
     throw new RegistryError("invalid-request", 'The parameters "offset" and "limit" must be whole numbers');
   }

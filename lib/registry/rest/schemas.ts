@@ -1,6 +1,6 @@
-/** The routes below `/schemas`, and those that describe the whole registry. */
-import { SCHEMA_TYPES } from "../../formats/mod.ts";
-import { contextOf, type Registry, RegistryError, schemaFields, type SchemaVersion, storedName, versionFields } from "../state/mod.ts";
+/** The routes below `/schemas`. */
+import { contextName, contextOf, isFoundIn, type Registry, RegistryError, rulesOf, type SchemaVersion } from "../state/mod.ts";
+import { formattedReply, unsupportedParameter, versionReply } from "./replies.ts";
 import type { RegistryRequest, Route } from "./request.ts";
 import { textResponse } from "./response.ts";
 
@@ -10,58 +10,42 @@ const LISTED_PART = 1 / 8;
 const read = (path: string, handle: Route["handle"]): Route => ({ method: "GET", path, access: "in-handler", handle });
 
 export const SCHEMA_ROUTES: readonly Route[] = [
-  { method: "GET", path: "/", access: "everyone", handle: () => ({}) },
-  { method: "GET", path: "/schemas/types", access: "everyone", handle: () => SCHEMA_TYPES },
-  read("/contexts", listContexts),
   read("/schemas", listSchemas),
-  read("/schemas/ids/:id", schemaReply),
+  read("/schemas/ids/:id", getSchema),
   read("/schemas/ids/:id/schema", async (request) => textResponse((await getSchema(request)).schema)),
   read("/schemas/ids/:id/subjects", async (request) => request.page([...new Set((await usesOf(request)).map(({ subject }) => subject))])),
   read(
     "/schemas/ids/:id/versions",
     async (request) => request.page(await usesOf(request)).map(({ subject, version }) => ({ subject, version })),
   ),
-  read("/schemas/guids/:guid", schemaReply),
+  read("/schemas/guids/:guid", getSchema),
   read("/schemas/guids/:guid/ids", listIds),
 ];
 
-/** Returns the subjects that the caller may see, and that match the parameter `subjectPrefix`. The prefix `:*:` matches all contexts. */
-export function visibleSubjects({ http, access }: RegistryRequest, registry: Registry): readonly string[] {
-  const prefix = storedName(http.query("subjectPrefix") ?? ":*:");
-  const matches = (subject: string) =>
-    prefix.startsWith(":*:")
-      ? subject.startsWith(prefix.slice(3), contextOf(subject).length)
-      : subject.startsWith(prefix) && contextOf(subject) === contextOf(prefix);
-  return registry.subjects().filter((subject) => matches(subject) && access.maySee(subject));
+/** Returns the test for the parameter `subjectPrefix`. The prefix `:*:` matches all contexts. */
+function hasPrefix(request: RegistryRequest, prefix: string): (subject: string) => boolean {
+  if (prefix.startsWith(":*:")) return (subject) => subject.startsWith(prefix.slice(3), contextOf(subject).length);
+  const qualified = request.qualified(prefix);
+  return (subject) => subject.startsWith(qualified) && contextOf(subject) === contextOf(qualified);
 }
 
-/** Applies the parameter `format`. With `serialized`, the text of a Protobuf schema is its descriptor in base64. */
-export async function formatted(request: RegistryRequest, registry: Registry, found: SchemaVersion): Promise<SchemaVersion> {
-  const { deadline, services: { schemaParser } } = request;
-  const format = request.http.query("format");
-  if (format === "resolved" && found.schemaType === "AVRO" && found.references.length > 0) {
-    throw new RegistryError("invalid-request", 'The format "resolved" is not supported: read the references of the schema instead');
-  }
-  if (format !== "serialized" || found.schemaType !== "PROTOBUF") return found;
-  return { ...found, schema: await schemaParser.use(registry, found, deadline, (parsed) => parsed.formatted("serialized")!) };
-}
-
-const contextName = (subject: string): string => contextOf(subject).slice(1, -1) || ".";
-
-async function listContexts(request: RegistryRequest) {
-  return request.page([...new Set([".", ...visibleSubjects(request, await request.registry()).map(contextName)])]);
+export function visibleSubjects(request: RegistryRequest, registry: Registry, prefix: string): readonly string[] {
+  return registry.subjects().filter(hasPrefix(request, prefix)).filter((subject) => request.access.maySee(subject));
 }
 
 async function listSchemas(request: RegistryRequest) {
+  const { services: { schemaParser, memory }, call, deadline, http } = request;
+  const unsupported = ["resourceType", "associationType", "lifecycle"].find((name) => http.query(name));
+  if (unsupported !== undefined) throw unsupportedParameter(unsupported);
   const registry = await request.registry();
-  const [withDeleted, from] = [request.flag("deleted"), request.flag("latestOnly") ? -1 : 0];
-  const { services: { schemaParser, memory }, call, deadline } = request;
   return await schemaParser.inTurn(call.caller.principal, deadline, () =>
     schemaParser.step(deadline, () => {
-      const versions = visibleSubjects(request, registry).flatMap((subject) => registry.versions(subject, withDeleted).slice(from));
+      const prefix = http.query("subjectPrefix") ?? "";
+      const aliases = aliasesByTarget(request, registry, prefix);
+      const subjects = [...new Set([...visibleSubjects(request, registry, prefix), ...aliases.keys()])].sort();
       let length = 0;
-      const texts = request.page(versions).map((version) => {
-        const text = JSON.stringify(versionFields(version));
+      const texts = request.page(listedVersions(request, registry, subjects)).map((version) => {
+        const text = JSON.stringify({ ...versionReply(version), aliases: aliases.get(version.subject) });
         length += text.length;
         if (length <= memory.shareOf("registry") * LISTED_PART) return text;
         throw new RegistryError("invalid-request", 'The response would be too large: read it in parts, with "offset" and "limit"');
@@ -70,17 +54,33 @@ async function listSchemas(request: RegistryRequest) {
     }));
 }
 
-async function schemaReply(request: RegistryRequest) {
-  const found = await getSchema(request);
-  return { guid: found.guid, ...schemaFields(found) };
+/** Applies the parameter `aliases`. */
+function aliasesByTarget(request: RegistryRequest, registry: Registry, prefix: string): ReadonlyMap<string, readonly string[]> {
+  const names = request.flag("aliases") ? registry.namesWith("config").filter(hasPrefix(request, prefix)) : [];
+  const isShown = (name: string) =>
+    registry.aliased(name) !== name && [name, registry.aliased(name)].every((one) => request.access.maySee(one));
+  return Map.groupBy(names.filter(isShown), (name) => registry.aliased(name));
 }
 
-async function getSchema(request: RegistryRequest): Promise<SchemaVersion> {
-  const { services: { schemas }, access, deadline } = request;
+/** Applies the parameters `deleted`, `latestOnly` and `ruleType`. */
+function listedVersions(request: RegistryRequest, registry: Registry, subjects: readonly string[]): readonly SchemaVersion[] {
+  const [withDeleted, from, ruleType] = [request.flag("deleted"), request.flag("latestOnly") ? -1 : 0, request.http.query("ruleType")];
+  return subjects.flatMap((subject) => registry.versions(subject, withDeleted).slice(from))
+    .filter((version) => !ruleType || rulesOf(version.ruleSet).some(({ type }) => type === ruleType));
+}
+
+async function getSchema(request: RegistryRequest) {
+  const { services: { schemas }, access, deadline, http } = request;
+  const wantsMaxId = request.flag("fetchMaxId");
   // In an outdated copy, the subject through which the caller may read the schema could be missing.
-  const registry = await schemas.find(deadline, (one) => access.mayRead(one, withId(request, one)) ? one : undefined) ??
-    await request.registry();
-  return await formatted(request, registry, readable(request, registry)[0]!);
+  const ifReadable = (copy: Registry) => access.mayRead(copy, withId(request, copy)) ? copy : undefined;
+  const isFinal = (copy: Registry) => !wantsMaxId && isFoundIn(readerOf(request, copy), withId(request, copy)[0]!);
+  const registry = await schemas.find(deadline, ifReadable, isFinal) ?? await request.registry();
+  const versions = readable(request, registry);
+  const visible = versions.find(({ subject }) => access.maySee(subject));
+  const { subject, version, id: _id, ...fields } = await formattedReply(request, registry, visible ?? versions[0]!);
+  const hasName = visible !== undefined && http.param("id") !== undefined;
+  return { ...hasName && { subject, version }, ...fields, ...wantsMaxId && { maxId: registry.highestId(contextOf(subject)) } };
 }
 
 /** Returns the visible versions that have the id in the path. */
@@ -90,13 +90,19 @@ async function usesOf(request: RegistryRequest): Promise<readonly SchemaVersion[
 }
 
 async function listIds(request: RegistryRequest) {
-  const ids = (await usesOf(request)).map(({ subject, id }) => ({ context: contextName(subject), id }));
+  const versions = readable(request, await request.registry()).filter(({ subject }) => request.access.maySee(subject));
+  const ids = versions.map(({ subject, id }) => ({ context: contextName(subject), id })).sort((a, b) => a.context < b.context ? -1 : 1);
   return [...new Map(ids.map((one) => [JSON.stringify(one), one])).values()];
 }
 
-function withId({ http }: RegistryRequest, registry: Registry): readonly SchemaVersion[] {
+/** Returns the subject or context for which the client looks up an id. */
+const readerOf = (request: RegistryRequest, registry: Registry): string =>
+  registry.aliased(request.qualified(request.http.query("subject") ?? ""));
+
+function withId(request: RegistryRequest, registry: Registry): readonly SchemaVersion[] {
+  const { http } = request;
   const id = http.param("guid")?.toLowerCase() ?? (/^\d+$/.test(http.param("id")!) ? Number(http.param("id")) : -1);
-  return registry.withId(id, contextOf(storedName(http.query("subject") ?? "")));
+  return registry.withId(id, readerOf(request, registry));
 }
 
 function readable(request: RegistryRequest, registry: Registry): readonly SchemaVersion[] {

@@ -1,5 +1,15 @@
-/** The routes below `/config` and `/mode`. Without a subject, they concern the whole registry. */
-import { deleteConfig, deleteMode, RegistryError, setConfig, setMode } from "../state/mod.ts";
+/** The routes below `/config` and `/mode`. Without a subject, they concern the context of the base URL. */
+import {
+  checkSubjectName,
+  deleteConfig,
+  deleteMode,
+  hasDefaults,
+  isContext,
+  referencedName,
+  RegistryError,
+  setConfig,
+  setMode,
+} from "../state/mod.ts";
 import { configBody, modeBody } from "./bodies.ts";
 import type { RegistryRequest, Route } from "./request.ts";
 
@@ -21,11 +31,13 @@ export const SETTING_ROUTES: readonly Route[] = [
     method: "DELETE",
     path: "/mode/:subject?",
     access: "alter-configs",
-    handle: async (request) => ({ mode: await request.change((registry) => deleteMode(registry, request.subject)) }),
+    handle: async (request) => ({
+      mode: await request.change((registry) => deleteMode(registry, request.subject, request.flag("recursive"))),
+    }),
   },
 ];
 
-const inherits = (request: RegistryRequest): boolean => request.subject === "" || request.flag("defaultToGlobal");
+const inherits = (request: RegistryRequest): boolean => hasDefaults(request.subject) || request.flag("defaultToGlobal");
 const ADVICE = "set defaultToGlobal=true for the one in effect";
 
 async function getConfig(request: RegistryRequest) {
@@ -37,14 +49,21 @@ async function getConfig(request: RegistryRequest) {
 
 async function putConfig(request: RegistryRequest) {
   const body = await request.services.schemaParser.step(request.deadline, () => configBody(request.body));
-  const { compatibility = body.compatibilityLevel, normalize, compatibilityGroup } = body;
-  const others = { ...normalize !== undefined && { normalize }, ...compatibilityGroup !== undefined && { compatibilityGroup } };
-  const changes = { ...compatibility && { compatibilityLevel: compatibility }, ...others };
+  const { compatibility, ...changes } = body;
+  if (compatibility !== undefined) changes.compatibilityLevel = compatibility ?? changes.compatibilityLevel ?? null;
   if (Object.keys(changes).length === 0) {
-    throw new RegistryError("invalid-config", 'The body has no setting: pass "compatibility", "normalize" or "compatibilityGroup"');
+    throw new RegistryError("invalid-config", 'The body has no setting: pass one such as "compatibility"');
   }
-  await request.change((registry) => setConfig(registry, request.subject, changes));
-  return { compatibility, ...others };
+  if (changes.alias) checkAlias(request, referencedName(changes.alias, request.subject));
+  const { compatibilityLevel, ...others } = await request.change((registry) => setConfig(registry, request.subject, changes));
+  return { compatibility: compatibilityLevel, ...others };
+}
+
+function checkAlias({ subject, access }: RegistryRequest, target: string): void {
+  if (isContext(subject) || isContext(target)) throw new RegistryError("invalid-config", "Only a subject can have or be an alias");
+  checkSubjectName(target);
+  // Otherwise the caller could send the requests of a more powerful user to any subject.
+  access.check("alter-configs", target);
 }
 
 async function getMode(request: RegistryRequest) {

@@ -1,8 +1,11 @@
 /** Turns changes of the registry into records. All functions throw `RegistryError` to refuse a change. The caller checks compatibility and memory. */
-import { fingerprintOf, guidOf } from "../../formats/mod.ts";
+import { type DataContract, mergedContract, versionPropertyOf, withVersionProperty } from "./data_contract.ts";
 import { RegistryError } from "./errors.ts";
+import { fingerprintOf, guidOf, spareGuidOf } from "./hashes.ts";
+import type { Fields } from "./json.ts";
 import { type VersionName, versionOf, versionsOf } from "./lookup.ts";
 import {
+  configIn,
   type RegistryMode,
   type RegistryRecord,
   reservationOf,
@@ -12,7 +15,7 @@ import {
   type SubjectSchema,
 } from "./records.ts";
 import type { Registry } from "./registry.ts";
-import { checkSubjectName, contextOf, isContext } from "./subject_name.ts";
+import { checkSubjectName, contextOf, GLOBAL_CONTEXT, isContext } from "./subject_name.ts";
 
 export interface RegistryDecision<Reply> {
   /** Records to append. Empty if the change has no effect. */
@@ -24,16 +27,38 @@ export interface RegistryDecision<Reply> {
 /** The id and version that a client asks for, usually for an import. */
 export interface WantedNumbers {
   readonly id?: number | undefined;
+  /** -1 for the next version. */
   readonly version?: number | undefined;
 }
 
 const notPermitted = (message: string) => new RegistryError("not-permitted", message);
 const nameOf = (name: string): string => name === "" ? "the registry" : `"${name}"`;
 
+const nextVersion = (registry: Registry, subject: string): number => (registry.versions(subject, true).at(-1)?.version ?? 0) + 1;
+
+/**
+ * Returns the metadata and rules that a new version gets. It inherits what the client has not sent, so that a producer that registers its
+ * schema does not remove a rule such as the encryption of a field.
+ */
+export function contractOfNewVersion(registry: Registry, subject: string, sent: DataContract & WantedNumbers): DataContract {
+  const latest = registry.versions(subject).at(-1);
+  const { defaultMetadata, defaultRuleSet, overrideMetadata, overrideRuleSet } = registry.config(subject);
+  const contract = [
+    { metadata: defaultMetadata, ruleSet: defaultRuleSet },
+    { metadata: sent.metadata ?? latest?.metadata, ruleSet: sent.ruleSet ?? latest?.ruleSet },
+    { metadata: overrideMetadata, ruleSet: overrideRuleSet },
+  ].reduce(mergedContract, {});
+  const isNumbered = sent.version !== undefined || versionPropertyOf(contract) !== undefined;
+  return isNumbered ? withVersionProperty(contract, nextVersion(registry, subject)) : contract;
+}
+
 /** Adds a version. An equal schema in another subject has the same id. */
 export function addVersion(registry: Registry, schema: SubjectSchema, wanted: WantedNumbers): RegistryDecision<SchemaVersion> {
   const { subject } = schema;
   if (isContext(subject)) throw new RegistryError("invalid-subject", "The name of the subject is empty");
+  if (contextOf(subject) === GLOBAL_CONTEXT) {
+    throw new RegistryError("invalid-subject", `"${GLOBAL_CONTEXT}" has only settings: use another context`);
+  }
   checkSubjectName(subject);
   checkWritable(registry, subject);
   const refuse = (why: string) => notPermitted(`Cannot register a schema for "${subject}": ${why}`);
@@ -49,25 +74,26 @@ export function addVersion(registry: Registry, schema: SubjectSchema, wanted: Wa
   if ((registry.fingerprintOfId(id, context) ?? fingerprint) !== fingerprint) {
     throw refuse(`id ${id} was given to another schema, and records may still carry it. Import into a new context, such as ":.import:"`);
   }
-  const guid = equal?.guid ?? guidOf(schema);
-  if (registry.withId(guid).some((other) => other.fingerprint !== fingerprint)) {
-    throw refuse(`another schema has its GUID ${guid}. Change its text, for example with a description`);
-  }
+  const usualGuid = equal?.guid ?? guidOf(schema);
+  const guid = registry.withId(usualGuid).some((other) => other.fingerprint !== fingerprint) ? spareGuidOf(fingerprint) : usualGuid;
 
-  const next = (registry.versions(subject, true).at(-1)?.version ?? 0) + 1;
-  const version = wanted.version ?? next;
-  if (!isImport && version !== next) throw refuse(`the next version is ${next}, and not ${version}`);
+  const next = nextVersion(registry, subject);
+  const version = wanted.version === -1 ? next : wanted.version ?? next;
+  if (!isImport && version !== next) {
+    throw new RegistryError("invalid-schema", `Cannot register a schema for "${subject}": the next version is ${next}, and not ${version}`);
+  }
   if ((registry.version(subject, version)?.id ?? id) !== id) throw refuse(`version ${version} exists, and has another id`);
   if (Math.max(id, version) > SCHEMA_ID_MAX) throw refuse(`an import has used the last id or version, ${SCHEMA_ID_MAX}`);
   const value = { ...schema, version, id, guid, fingerprint, deleted: false };
   return { records: [{ keytype: "SCHEMA", subject, version, value }], reply: value };
 }
 
-/** Returns the versions with which a new schema must be compatible, newest first. */
-export function versionsToCompare(registry: Registry, schema: SubjectSchema): readonly SchemaVersion[] {
+/** Returns those of `earlier` with which a new schema must be compatible, newest first. */
+export function versionsToCompare(registry: Registry, schema: SubjectSchema, earlier: readonly SchemaVersion[]): readonly SchemaVersion[] {
   const { compatibilityLevel, compatibilityGroup } = registry.config(schema.subject);
+  if (compatibilityLevel === "NONE") return [];
   const groupOf = ({ metadata }: SubjectSchema) => compatibilityGroup && metadata?.properties?.[compatibilityGroup];
-  const versions = registry.versions(schema.subject).filter((one) => groupOf(one) === groupOf(schema)).reverse();
+  const versions = earlier.filter((one) => groupOf(one) === groupOf(schema)).reverse();
   return compatibilityLevel.endsWith("_TRANSITIVE") ? versions : versions.slice(0, 1);
 }
 
@@ -76,10 +102,9 @@ export function deleteVersion(registry: Registry, subject: string, name: Version
   const found = versionOf(registry, subject, name, true);
   const { version } = found;
   checkDeletion(registry, "version", `Version ${version} of "${subject}"`, [found], isPermanent);
-  if (isPermanent) return { records: removalOf(registry, found), reply: version };
-  const settings = registry.versions(subject).length === 1 ? withoutSettings(registry, subject) : [];
+  if (isPermanent) return { records: removalOf(registry, [found]), reply: version };
   const owner = registry.ownerOf(found);
-  return { records: [{ keytype: "SCHEMA", subject, version, value: { ...found, deleted: true }, owner }, ...settings], reply: version };
+  return { records: [{ keytype: "SCHEMA", subject, version, value: { ...found, deleted: true }, owner }], reply: version };
 }
 
 /** Replies with the numbers of the deleted versions. Only a soft-deleted subject can be deleted permanently. */
@@ -87,11 +112,8 @@ export function deleteSubject(registry: Registry, subject: string, isPermanent: 
   const all = versionsOf(registry, subject, true);
   checkDeletion(registry, "subject", `Subject "${subject}"`, all, isPermanent);
   const reply = registry.versions(subject, isPermanent).map(({ version }) => version);
-  if (isPermanent) return { records: all.flatMap((one) => removalOf(registry, one)), reply };
-  return {
-    records: [{ keytype: "DELETE_SUBJECT", subject, value: { version: all.at(-1)!.version } }, ...withoutSettings(registry, subject)],
-    reply,
-  };
+  if (isPermanent) return { records: removalOf(registry, all), reply };
+  return { records: [{ keytype: "DELETE_SUBJECT", subject, value: { version: all.at(-1)!.version } }], reply };
 }
 
 function checkDeletion(
@@ -115,45 +137,60 @@ function checkDeletion(
   throw new RegistryError("referenced", `${name} is referenced by the schema with id ${referrer.id}: first delete that schema${how}`);
 }
 
-const removalOf = (registry: Registry, found: SchemaVersion): readonly RegistryRecord[] => [
-  reservationOf(found, registry.ownerOf(found)),
-  { keytype: "SCHEMA", subject: found.subject, version: found.version, value: null },
-];
+/** Returns the records that delete versions of one subject for good. The settings of the subject go with its last version. */
+function removalOf(registry: Registry, versions: readonly SchemaVersion[]): readonly RegistryRecord[] {
+  const { subject } = versions[0]!;
+  const isLast = versions.length === registry.versions(subject, true).length;
+  return [
+    ...versions.flatMap((one): RegistryRecord[] => [
+      reservationOf(one, registry.ownerOf(one)),
+      { keytype: "SCHEMA", subject, version: one.version, value: null },
+    ]),
+    ...isLast && registry.ownConfig(subject) !== undefined ? [{ keytype: "CONFIG", subject, value: null } as const] : [],
+    ...isLast && registry.ownMode(subject) !== undefined ? [{ keytype: "MODE", subject, value: null } as const] : [],
+  ];
+}
 
-const withoutSettings = (registry: Registry, subject: string): readonly RegistryRecord[] => [
-  ...registry.ownConfig(subject) === undefined ? [] : [{ keytype: "CONFIG", subject, value: null } as const],
-  ...registry.ownMode(subject) === undefined ? [] : [{ keytype: "MODE", subject, value: null } as const],
-];
-
-/** Changes the given settings of a subject or context, and keeps its others. */
-export function setConfig(registry: Registry, subject: string, changes: SubjectConfig): RegistryDecision<null> {
+/** Changes the given settings of a subject or context, and keeps its others. Null removes a setting. Replies with all of them. */
+export function setConfig(registry: Registry, subject: string, changes: Fields): RegistryDecision<SubjectConfig> {
   checkSubjectName(subject);
   checkWritable(registry, subject);
-  return { records: [{ keytype: "CONFIG", subject, value: { ...registry.ownConfig(subject), ...changes } }], reply: null };
+  const value = configIn({ ...registry.ownConfig(subject), ...changes });
+  return { records: [{ keytype: "CONFIG", subject, value }], reply: value };
 }
+
+/** Returns whether a name has settings and a mode even if nobody has set them. */
+export const hasDefaults = (name: string): boolean => name === "" || name === GLOBAL_CONTEXT;
 
 /** Replies with the former settings. */
 export function deleteConfig(registry: Registry, subject: string): RegistryDecision<SubjectConfig> {
   checkWritable(registry, subject);
-  const reply = subject === "" ? registry.config("") : registry.ownConfig(subject);
+  const reply = hasDefaults(subject) ? registry.config(subject) : registry.ownConfig(subject);
   if (reply === undefined) throw new RegistryError("unknown-subject", `Subject "${subject}" has no settings of its own`);
   return { records: [{ keytype: "CONFIG", subject, value: null }], reply };
 }
 
-export function setMode(registry: Registry, subject: string, mode: RegistryMode, isForced: boolean): RegistryDecision<RegistryMode> {
+/** @param mode null to remove the mode of the subject or context. */
+export function setMode(
+  registry: Registry,
+  subject: string,
+  mode: RegistryMode | null,
+  isForced: boolean,
+): RegistryDecision<RegistryMode | null> {
   if (registry.ownMode(subject) === undefined) checkSubjectName(subject);
   const beginsImport = mode === "IMPORT" && registry.mode(subject) !== "IMPORT";
   if (beginsImport && !isForced && registry.subjectsIn(subject).some((one) => registry.versions(one).length > 0)) {
     throw notPermitted(`Cannot set the mode IMPORT, because ${nameOf(subject)} has schemas: delete them, or set force=true`);
   }
-  return { records: [{ keytype: "MODE", subject, value: { mode } }], reply: mode };
+  return { records: [{ keytype: "MODE", subject, value: mode && { mode } }], reply: mode };
 }
 
-/** Replies with the former mode. */
-export function deleteMode(registry: Registry, subject: string): RegistryDecision<RegistryMode> {
-  const reply = subject === "" ? registry.mode("") : registry.ownMode(subject);
-  if (reply === undefined) throw new RegistryError("unknown-subject", `Subject "${subject}" has no mode of its own`);
-  return { records: [{ keytype: "MODE", subject, value: null }], reply };
+/** Replies with the former mode. @param isRecursive whether to include all that is in a context. The default context includes the others. */
+export function deleteMode(registry: Registry, name: string, isRecursive: boolean): RegistryDecision<RegistryMode | undefined> {
+  const reply = hasDefaults(name) ? registry.mode(name) : registry.ownMode(name);
+  if (reply === undefined && !isRecursive) throw new RegistryError("unknown-subject", `Subject "${name}" has no mode of its own`);
+  const isIncluded = (one: string) => one === name || (isRecursive && (hasDefaults(name) || contextOf(one) === name));
+  return { records: registry.namesWith("mode").filter(isIncluded).map((subject) => ({ keytype: "MODE", subject, value: null })), reply };
 }
 
 function checkWritable(registry: Registry, subject: string): void {

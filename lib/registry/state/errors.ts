@@ -21,6 +21,8 @@ const CODES = {
   "referenced": 42206,
   "invalid-subject": 42208,
   "too-large": 42209,
+  "invalid-rules": 42210,
+  "context-not-empty": 42211,
   /** A change may or may not have been stored. */
   "outcome-unknown": 50002,
   /** Nothing was changed, and a retry may succeed. */

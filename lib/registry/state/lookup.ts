@@ -1,7 +1,8 @@
-/** Finds the subjects and versions that a request names. All functions throw `RegistryError` if there is none. */
+/** Finds the subjects and versions that a request names. `versionsOf` and `versionOf` throw `RegistryError` if there is none. */
 import { RegistryError } from "./errors.ts";
 import type { SchemaVersion } from "./records.ts";
 import type { Registry } from "./registry.ts";
+import { isContext, withoutContext } from "./subject_name.ts";
 
 export type VersionName = number | "latest";
 
@@ -13,10 +14,21 @@ export function versionsOf(registry: Registry, subject: string, withDeleted = fa
 }
 
 export function versionOf(registry: Registry, subject: string, name: VersionName, withDeleted = false): SchemaVersion {
-  const versions = versionsOf(registry, subject, withDeleted);
-  const found = name === "latest"
-    ? versions.findLast(({ deleted }) => !deleted) ?? versions.at(-1)
-    : versions.find(({ version }) => version === name);
-  if (found === undefined) throw new RegistryError("unknown-version", `Version ${name} not found.`);
+  const found = versionIn(versionsOf(registry, subject, withDeleted), name);
+  if (found === undefined) throw unknownVersion(name);
   return found;
 }
+
+/** Returns the subject from which a read takes a version: the first one of `searchedFor` that has it, or else the given one. */
+export function subjectWith(registry: Registry, subject: string, name: VersionName, withDeleted = false): string {
+  return registry.searchedFor(subject).find((one) => versionIn(registry.versions(one, withDeleted), name) !== undefined) ?? subject;
+}
+
+/** Returns false if the first result of `withId` is only a fallback, which a newer record for the subject would replace. */
+export const isFoundIn = (subject: string, found: SchemaVersion): boolean =>
+  isContext(subject) || withoutContext(found.subject) === withoutContext(subject);
+
+export const unknownVersion = (name: VersionName) => new RegistryError("unknown-version", `Version ${name} not found.`);
+
+const versionIn = (versions: readonly SchemaVersion[], name: VersionName): SchemaVersion | undefined =>
+  name === "latest" ? versions.findLast(({ deleted }) => !deleted) ?? versions.at(-1) : versions.find(({ version }) => version === name);

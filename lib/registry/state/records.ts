@@ -1,5 +1,8 @@
 /** The records of the topic `_schemas`, in Confluent's JSON format. Compaction compares keys as bytes, so the order of their fields is fixed. */
-import { fingerprintOf, guidOf, type Schema, SCHEMA_TYPES } from "../../formats/mod.ts";
+import { guidText, type Schema, SCHEMA_TYPES } from "../../formats/mod.ts";
+import { type DataContract, type Metadata, metadataIn, type RuleSet, ruleSetIn } from "./data_contract.ts";
+import { fingerprintOf, guidOf } from "./hashes.ts";
+import { type Fields, isOneOf, isText, optional, parseObject, required } from "./json.ts";
 import { contextOf, storedName } from "./subject_name.ts";
 
 export const COMPATIBILITY_LEVELS = [
@@ -22,9 +25,22 @@ export interface SubjectConfig {
   readonly normalize?: boolean;
   /** Name of a metadata property. Only versions with the same value of it must be compatible. */
   readonly compatibilityGroup?: string;
+  /** False to accept new schemas that have defects. */
+  readonly validateNewSchemas?: boolean;
+  /** The subject that requests for this subject use instead. */
+  readonly alias?: string;
+  /** What a new version gets unless it has a property or rule of the same name. */
+  readonly defaultMetadata?: Metadata;
+  readonly defaultRuleSet?: RuleSet;
+  /** What a new version gets in any case. */
+  readonly overrideMetadata?: Metadata;
+  readonly overrideRuleSet?: RuleSet;
 }
 
-export interface SubjectSchema extends Schema {
+/** Settings of Confluent's registry, each with the only value that Barnabas supports. */
+export const IDLE_SETTINGS = { compatibilityPolicy: "STRICT", validateFields: false, validateRules: false, aliasForDeks: "" } as const;
+
+export interface SubjectSchema extends Schema, DataContract {
   readonly subject: string;
 }
 
@@ -35,6 +51,8 @@ export interface SchemaVersion extends SubjectSchema {
   readonly fingerprint: string;
   /** Whether the version is soft-deleted. Its id can still be read. */
   readonly deleted: boolean;
+  /** Time of its last record, in ms since 1970. Undefined until that record has been read. */
+  readonly timestamp?: number | undefined;
 }
 
 /** A null value is a tombstone. In records of settings, `subject` may also be a context, or empty for the global settings. */
@@ -56,21 +74,20 @@ export type RegistryRecord =
     | { readonly keytype: "NOOP"; readonly value: { readonly reservedId: number; readonly fingerprint: string } }
   );
 
-export function reservationOf({ subject, id, fingerprint }: SchemaVersion, owner: string | undefined): RegistryRecord {
+export function reservationOf(
+  { subject, id, fingerprint }: Pick<SchemaVersion, "subject" | "id" | "fingerprint">,
+  owner: string | undefined,
+): RegistryRecord {
   return { keytype: "NOOP", subject: `${contextOf(subject)}reserved-id-${id}`, owner, value: { reservedId: id, fingerprint } };
 }
 
 /** Returns whether a key belongs to a record of `reservationOf`. */
-export const isReservationKey = (key: Uint8Array): boolean => /^\{"keytype":"NOOP","subject":"[^"]*reserved-id-\d+"/.test(utf8.decode(key));
+export const isReservationKey = (key: Uint8Array): boolean =>
+  /^\{"keytype":"NOOP","subject":"[^"]*reserved-id-\d+"/.test(new TextDecoder().decode(key));
 
-/** Returns the fields of a schema in records and responses. Like Confluent, leaves out the type AVRO and an empty list of references. */
-export function schemaFields({ schemaType, references, metadata, ruleSet, schema }: Schema) {
-  return { ...schemaType !== "AVRO" && { schemaType }, ...references.length > 0 && { references }, metadata, ruleSet, schema };
-}
-
-export function versionFields(found: SchemaVersion) {
-  const { subject, version, id, guid } = found;
-  return { subject, version, id, guid, ...schemaFields(found) };
+/** Returns the fields of a schema in records and responses. */
+export function schemaFields({ guid, schemaType, references, metadata, ruleSet, schema, deleted }: SchemaVersion) {
+  return { guid, schemaType, ...references.length > 0 && { references }, metadata, ruleSet, schema, deleted };
 }
 
 export function encodeRegistryRecord(record: RegistryRecord): { readonly key: Uint8Array; readonly value: Uint8Array | null } {
@@ -79,24 +96,26 @@ export function encodeRegistryRecord(record: RegistryRecord): { readonly key: Ui
   const [key, value] = record.keytype === "SCHEMA"
     ? [
       { keytype, subject, version: record.version, magic: 1 },
-      record.value && { ...versionFields(record.value), deleted: record.value.deleted },
+      record.value && { subject, version: record.version, id: record.value.id, ...schemaFields(record.value) },
     ]
     : [{ keytype, subject, magic: 0 }, record.value && { ...subject !== null && { subject }, ...record.value }];
   return { key: Buffer.from(JSON.stringify(key)), value: value && Buffer.from(JSON.stringify(value)) };
 }
 
-type Fields = Readonly<Record<string, unknown>>;
-
 /** Returns null for a record that has no effect here. @throws {Error} if the record is malformed. Any producer may have written it. */
-export function decodeRegistryRecord(keyBytes: Uint8Array | null, valueBytes: Uint8Array | null): RegistryRecord | null {
-  const key = parse(keyBytes ?? new Uint8Array());
-  const value = valueBytes?.length ? parse(valueBytes) : null;
+export function decodeRegistryRecord(
+  keyBytes: Uint8Array | null,
+  valueBytes: Uint8Array | null,
+  timestamp?: number,
+): RegistryRecord | null {
+  const key = parseObject(keyBytes ?? new Uint8Array());
+  const value = valueBytes?.length ? parseObject(valueBytes) : null;
   const subject = storedName(optional(key, "subject", isText) ?? "");
   const keytype = required(key, "keytype", isText);
   switch (keytype) {
     case "SCHEMA": {
       const version = required(key, "version", isId);
-      return { keytype, subject, version, value: value && versionIn(value, subject, version) };
+      return { keytype, subject, version, value: value && versionIn(value, subject, version, timestamp) };
     }
     case "CONFIG":
       return { keytype, subject, value: value && configIn(value) };
@@ -115,47 +134,73 @@ export function decodeRegistryRecord(keyBytes: Uint8Array | null, valueBytes: Ui
   }
 }
 
-function versionIn(value: Fields, subject: string, version: number): SchemaVersion {
-  const schema: Schema = {
+/** Returns the reservation for a record that `decodeRegistryRecord` has refused, because records of topics may carry its id. */
+export function reservationIn(keyBytes: Uint8Array | null, valueBytes: Uint8Array | null): RegistryRecord | null {
+  try {
+    const [{ keytype, subject }, { id }] = [keyBytes, valueBytes].map((bytes) => parseObject(bytes ?? new Uint8Array())) as [
+      Fields,
+      Fields,
+    ];
+    if (keytype !== "SCHEMA" || !isText(subject) || !isId(id)) return null;
+    return reservationOf({ subject: storedName(subject), id, fingerprint: "unreadable" }, undefined);
+  } catch {
+    return null; // It is not JSON, so it has no id.
+  }
+}
+
+function versionIn(value: Fields, subject: string, version: number, timestamp: number | undefined): SchemaVersion {
+  const schema = {
     schemaType: optional(value, "schemaType", isOneOf(SCHEMA_TYPES)) ?? "AVRO",
     schema: required(value, "schema", isText),
     references: (optional(value, "references", Array.isArray) ?? []).map((one: Fields) => ({
       name: required(one, "name", isText),
       subject: required(one, "subject", isText),
-      version: required(one, "version", isId),
+      version: one.version === -1 ? -1 : required(one, "version", isId),
     })),
-    metadata: optional(value, "metadata", isObject),
-    ruleSet: optional(value, "ruleSet", isObject),
+    metadata: readableMetadataIn(value),
+    ruleSet: ruleSetIn(value.ruleSet),
   };
-  const guid = optional(value, "guid", isText) ?? guidOf(schema);
+  // Confluent's registry stores this hash if it has encrypted a part of its input.
+  const md5 = Buffer.from(optional(value, "md5", isText) ?? "", "base64");
+  const guid = optional(value, "guid", isText) ?? (md5.length === 16 ? guidText(md5) : guidOf(schema));
   const id = required(value, "id", isId);
-  return { ...schema, subject, version, id, guid, fingerprint: fingerprintOf(schema), deleted: value.deleted === true };
+  return { ...schema, subject, version, id, guid, fingerprint: fingerprintOf(schema), deleted: value.deleted === true, timestamp };
 }
 
-function configIn(value: Fields): SubjectConfig {
-  const compatibilityLevel = optional(value, "compatibilityLevel", isOneOf(COMPATIBILITY_LEVELS));
-  const { normalize, compatibilityGroup } = value;
-  return {
-    ...compatibilityLevel && { compatibilityLevel },
-    ...typeof normalize === "boolean" && { normalize },
-    ...isText(compatibilityGroup) && { compatibilityGroup },
+const ENCRYPTED_PROPERTY = "__enc__";
+
+export const hasEncryptedProperties = ({ md5, metadata }: Fields): boolean =>
+  isText(md5) && metadataIn(metadata)?.properties?.[ENCRYPTED_PROPERTY] !== undefined;
+
+/** Leaves out encrypted properties. They differ in each record of the same schema, and a new version must not inherit them. */
+function readableMetadataIn(value: Fields): Metadata | undefined {
+  const metadata = metadataIn(value.metadata);
+  if (metadata === undefined || !hasEncryptedProperties(value)) return metadata;
+  const hidden = new Set([ENCRYPTED_PROPERTY, ...metadata.sensitive ?? []]);
+  return metadataIn({
+    ...metadata,
+    properties: Object.fromEntries(Object.entries(metadata.properties!).filter(([name]) => !hidden.has(name))),
+  });
+}
+
+/** Returns the settings in a record or in a validated request. Leaves out those that are null, unknown or unsupported. */
+export function configIn(value: Fields): SubjectConfig {
+  const flag = (name: string) => typeof value[name] === "boolean" ? value[name] : undefined;
+  const text = (name: string) => optional(value, name, isText) || undefined;
+  const settings = {
+    compatibilityLevel: optional(value, "compatibilityLevel", isOneOf(COMPATIBILITY_LEVELS)),
+    normalize: flag("normalize"),
+    compatibilityGroup: text("compatibilityGroup"),
+    validateNewSchemas: flag("validateNewSchemas"),
+    alias: text("alias"),
+    defaultMetadata: metadataIn(value.defaultMetadata),
+    defaultRuleSet: ruleSetIn(value.defaultRuleSet),
+    overrideMetadata: metadataIn(value.overrideMetadata),
+    overrideRuleSet: ruleSetIn(value.overrideRuleSet),
   };
+  const idle = Object.entries(IDLE_SETTINGS).filter(([name, only]) => value[name] === only);
+  return Object.fromEntries([...Object.entries(settings).filter(([, one]) => one !== undefined), ...idle]);
 }
 
-const utf8 = new TextDecoder();
-const parse = (bytes: Uint8Array): Fields => required({ record: JSON.parse(utf8.decode(bytes)) }, "record", isObject);
-
-const isText = (value: unknown): value is string => typeof value === "string";
 const isHash = (value: unknown): value is string => isText(value) && value.length <= 64;
 const isId = (value: unknown): value is number => typeof value === "number" && (value | 0) === value && value >= 0;
-const isObject = (value: unknown): value is Fields => typeof value === "object" && value !== null;
-const isOneOf = <T>(all: readonly T[]) => (value: unknown): value is T => all.includes(value as T);
-
-function required<T>(fields: Fields, name: string, isValid: (value: unknown) => value is T): T {
-  const value = fields[name];
-  if (!isValid(value)) throw new Error(`"${name}" is missing or invalid`);
-  return value;
-}
-
-const optional = <T>(fields: Fields, name: string, isValid: (value: unknown) => value is T): T | undefined =>
-  (fields[name] ?? null) === null ? undefined : required(fields, name, isValid);

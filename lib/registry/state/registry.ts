@@ -2,7 +2,7 @@
 import type { SchemaId, SchemaReference } from "../../formats/mod.ts";
 import { RegistryError } from "./errors.ts";
 import type { RegistryMode, RegistryRecord, SchemaVersion, SubjectConfig, SubjectSchema } from "./records.ts";
-import { contextOf, isContext, referencedName, topicOfSubject } from "./subject_name.ts";
+import { contextOf, GLOBAL_CONTEXT, isContext, referencedName, topicOfSubject, withoutContext } from "./subject_name.ts";
 import { bytesOf, type Charge, MAKE_ROOM, Usage } from "./usage.ts";
 
 /** Memory of the entries in the maps for a version, a setting or a reserved id, and for each key of the index. */
@@ -49,11 +49,15 @@ export class Registry {
     return this.#charges.get(chargeKey({ keytype: "SCHEMA", subject, version }))?.principal;
   }
 
-  /** @throws {RegistryError} if the record adds a version or a setting for which there is no room. */
+  /** @throws {RegistryError} if the record adds a version or a setting, or makes a setting larger, and there is no room for that. */
   checkRoom(record: RegistryRecord): void {
-    const isAddition = ["SCHEMA", "CONFIG", "MODE"].includes(record.keytype) && record.value !== null &&
-      !this.#charges.has(chargeKey(record));
-    if (isAddition) this.#usage.checkAddition(chargeOf(record));
+    if (!["SCHEMA", "CONFIG", "MODE"].includes(record.keytype) || record.value === null) return;
+    const [previous, next] = [this.#charges.get(chargeKey(record)), chargeOf(record)];
+    if (previous === undefined) return this.#usage.checkAddition(next);
+    const growth = next.bytes - previous.bytes;
+    if (record.keytype === "CONFIG" && growth > 0) {
+      this.#usage.checkAddition(previous.principal === next.principal ? { ...next, bytes: growth } : next);
+    }
   }
 
   /** Returns the sorted names of all subjects, also of soft-deleted ones. */
@@ -63,7 +67,25 @@ export class Registry {
 
   /** Returns the subjects that a setting for `name` affects. */
   subjectsIn(name: string): readonly string[] {
-    return isContext(name) ? this.subjects().filter((subject) => contextOf(subject) === name) : [name];
+    return isContext(name) ? this.subjects().filter((subject) => name === GLOBAL_CONTEXT || contextOf(subject) === name) : [name];
+  }
+
+  /** Returns the subjects in which a read searches, in their order. A name without a context also stands for that name in other contexts. */
+  searchedFor(subject: string): readonly string[] {
+    if (contextOf(subject) !== "") return [subject];
+    const others = [...this.#highestIds.keys()].filter((context) => context !== "" && this.#subjects.has(context + subject));
+    return [subject, ...others.sort().map((context) => context + subject)];
+  }
+
+  /** Returns the target of an alias, or else the subject itself. An alias of the target does not count. */
+  aliased(subject: string): string {
+    const alias = this.ownConfig(subject)?.alias;
+    return alias === undefined || isContext(subject) ? subject : referencedName(alias, subject);
+  }
+
+  /** Returns the subjects and contexts that have settings or a mode of their own. */
+  namesWith(kind: "config" | "mode"): readonly string[] {
+    return [...(kind === "config" ? this.#configs : this.#modes).keys()].sort();
   }
 
   /** Returns the versions of a subject, oldest first. */
@@ -78,12 +100,18 @@ export class Registry {
   }
 
   resolve({ subject, version }: SchemaReference, parent: SubjectSchema): SchemaVersion | undefined {
-    return this.version(referencedName(subject, parent.subject), version);
+    const name = referencedName(subject, parent.subject);
+    return version === -1 ? this.versions(name).at(-1) : this.version(name, version);
   }
 
-  /** Returns all versions that have an id, also soft-deleted ones. A GUID is valid in all contexts. */
-  withId(id: SchemaId, context = ""): readonly SchemaVersion[] {
-    return this.#indexed(idKey(id, context));
+  /**
+   * Returns all versions of the schema that has an id, also soft-deleted ones. That of `subject` comes first.
+   * @param subject the subject or context of the reader. It chooses the context, because each one has its own numbers. GUIDs are valid in all.
+   */
+  withId(id: SchemaId, subject = ""): readonly SchemaVersion[] {
+    const [named] = isContext(subject) ? [] : this.#named(subject, id);
+    const all = this.#indexed(idKey(id, contextOf(named?.subject ?? subject)));
+    return named === undefined ? all : [named, ...all.filter((one) => one !== named)];
   }
 
   withFingerprint(fingerprint: string, context: string): readonly SchemaVersion[] {
@@ -97,7 +125,7 @@ export class Registry {
 
   /** Returns whether a version of the subject has this id, and is not deleted. */
   isRegistered(subject: string, id: SchemaId): boolean {
-    return this.#index.has(liveKey(subject, id));
+    return this.#indexed(nameKey(subject, id)).some((one) => one.subject === subject && !one.deleted);
   }
 
   /** Returns the fingerprint of the schema that has an id, or had it before its permanent deletion. */
@@ -113,19 +141,20 @@ export class Registry {
     return this.#configs.get(name);
   }
 
-  /** Returns the settings in effect: those of the subject, else of its context, else the global ones. */
+  /** Returns each setting in effect: that of the subject, else of its context, else of the global context. */
   config(name: string): SubjectConfig & Required<Pick<SubjectConfig, "compatibilityLevel">> {
-    return { compatibilityLevel: "BACKWARD", ...this.ownConfig(""), ...this.ownConfig(contextOf(name)), ...this.ownConfig(name) };
+    const { alias: _alias, ...inherited } = { ...this.ownConfig(GLOBAL_CONTEXT), ...this.ownConfig(contextOf(name)) };
+    return { compatibilityLevel: "BACKWARD", ...inherited, ...this.ownConfig(name) };
   }
 
   ownMode(name: string): RegistryMode | undefined {
     return this.#modes.get(name);
   }
 
-  /** Returns the mode in effect. READONLY_OVERRIDE also applies to subjects that have their own mode. */
+  /** Returns the mode in effect. READONLY_OVERRIDE also applies to subjects that have their own mode, and from the default context to all. */
   mode(name: string): RegistryMode {
-    const modes = [name, contextOf(name), ""].flatMap((one) => this.ownMode(one) ?? []);
-    return modes.includes("READONLY_OVERRIDE") ? "READONLY_OVERRIDE" : modes[0] ?? "READWRITE";
+    const modes = [name, contextOf(name), GLOBAL_CONTEXT].flatMap((one) => this.ownMode(one) ?? []);
+    return [...modes, this.ownMode("")].includes("READONLY_OVERRIDE") ? "READONLY_OVERRIDE" : modes[0] ?? "READWRITE";
   }
 
   /** Applies a record. Returns false, and changes nothing, if the record would give an id that is in use to a second schema. */
@@ -166,8 +195,8 @@ export class Registry {
     if (record.keytype !== "SCHEMA") return;
     const stored = this.version(record.subject, record.version);
     if (stored === undefined || this.hasText(stored) || stored.fingerprint !== record.value?.fingerprint) return;
-    const { subject, version, id, guid, deleted } = stored;
-    this.#store(subject, version, { ...record.value, id, guid, deleted }, this.ownerOf(stored));
+    const { subject, version, id, guid, deleted, timestamp } = stored;
+    this.#store(subject, version, { ...record.value, id, guid, deleted, timestamp }, this.ownerOf(stored));
   }
 
   #reserve(id: number, subject: string, fingerprint: string, principal: string | undefined): boolean {
@@ -227,6 +256,13 @@ export class Registry {
     }
   }
 
+  /** Returns the versions with this id in the subjects of `searchedFor`, in that order. */
+  #named(subject: string, id: SchemaId): readonly SchemaVersion[] {
+    const context = contextOf(subject);
+    return this.#indexed(nameKey(subject, id)).filter((one) => context === "" || contextOf(one.subject) === context)
+      .sort((a, b) => a.subject === b.subject ? b.version - a.version : contextOf(a.subject) < contextOf(b.subject) ? -1 : 1);
+  }
+
   #indexed(key: string): readonly SchemaVersion[] {
     const found = this.#index.get(key);
     return found instanceof Set ? [...found] : found === undefined ? [] : [found];
@@ -234,8 +270,10 @@ export class Registry {
 }
 
 /** Returns a version that can be listed and deleted. Every use of its content fails, also a copy, so no answer or record can lack it. */
-function withoutText({ subject, version, id, guid, fingerprint, schemaType, references }: SchemaVersion, deleted: boolean): SchemaVersion {
-  return Object.defineProperties({ subject, version, id, guid, fingerprint, schemaType, references, deleted }, MISSING) as SchemaVersion;
+function withoutText(whole: SchemaVersion, deleted: boolean): SchemaVersion {
+  const { subject, version, id, guid, fingerprint, schemaType, references, timestamp } = whole;
+  const rest = { subject, version, id, guid, fingerprint, schemaType, references, timestamp, deleted };
+  return Object.defineProperties(rest, MISSING) as SchemaVersion;
 }
 
 const FAILS: PropertyDescriptor = {
@@ -260,15 +298,16 @@ function chargeOf(record: RegistryRecord): Charge {
 const idKey = (id: SchemaId, context: string): string => typeof id === "number" ? `id ${id} ${context}` : `guid ${id}`;
 const fingerprintKey = (fingerprint: string, context: string): string => `fingerprint ${fingerprint} ${context}`;
 const referenceKey = (subject: string, version: number): string => `reference ${version} ${subject}`;
-const liveKey = (subject: string, id: SchemaId): string => `live ${id} ${subject}`;
+const nameKey = (subject: string, id: SchemaId): string => `name ${id} ${withoutContext(subject)}`;
 
-function indexKeysOf({ subject, id, guid, fingerprint, references, deleted }: SchemaVersion): readonly string[] {
+function indexKeysOf({ subject, id, guid, fingerprint, references }: SchemaVersion): readonly string[] {
   const context = contextOf(subject);
   return [
     idKey(id, context),
     idKey(guid, context),
     fingerprintKey(fingerprint, context),
-    ...deleted ? [] : [liveKey(subject, id), liveKey(subject, guid)],
+    nameKey(subject, id),
+    nameKey(subject, guid),
     ...references.map((reference) => referenceKey(referencedName(reference.subject, subject), reference.version)),
   ];
 }

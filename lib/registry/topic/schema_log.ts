@@ -11,6 +11,7 @@ import {
   type RegistryDecision,
   RegistryError,
   type RegistryRecord,
+  reservationIn,
 } from "../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { SerialQueue } from "./serial_queue.ts";
@@ -98,12 +99,13 @@ export class SchemaLog {
   /**
    * Looks up something that never changes, such as the schema of an id. Also works while `_schemas` has no leader, if this node has the
    * answer. Returns undefined only if the current registry does not have it.
+   * @param isFinal returns false if a newer record could have a better answer. Then the leader gets a moment to supply that record.
    * @throws {RegistryError}
    */
-  async find<T>(deadline: Deadline, lookUp: (registry: Registry) => T | undefined): Promise<T | undefined> {
+  async find<T>(deadline: Deadline, lookUp: (registry: Registry) => T | undefined, isFinal = (_known: T) => true): Promise<T | undefined> {
     const known = lookUp(this.#copy.registry);
     if (known === undefined) return lookUp(await this.current(deadline));
-    if (this.recent() !== null) return known;
+    if (isFinal(known) && this.recent() !== null) return known;
     try {
       return lookUp(await this.current(narrow(deadline, "schemas.refresh", this.#io.clock.mono(), REFRESH_MS)));
     } catch (error) {
@@ -235,13 +237,14 @@ export class SchemaLog {
     use: (record: RegistryRecord, offset: number) => void,
   ): Promise<readonly Skipped[]> {
     const invalid: Skipped[] = [];
-    for (const [at, { key, value, headers, offset }] of records.entries()) {
+    for (const [at, { key, value, headers, offset, timestamp }] of records.entries()) {
       if (at > 0 && at % RECORDS_PER_TURN === 0) await nextTurn(this.#io);
       let record: RegistryRecord | null = null;
       try {
-        record = decodeRegistryRecord(key, value);
+        record = decodeRegistryRecord(key, value, Number(timestamp));
       } catch (error) {
         invalid.push({ offset, cause: String(error) });
+        record = reservationIn(key, value);
       }
       const owner = headers.find(({ key }) => key === OWNER_HEADER)?.value;
       if (record !== null) use({ ...record, owner: owner ? utf8.decode(owner) : undefined }, offset);

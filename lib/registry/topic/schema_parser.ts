@@ -3,16 +3,8 @@
  * up to 12 MB, so requests that wait do not hold one (decision 75).
  */
 import { type Deadline, type Io, MemoryPool, nextTurn } from "../../io/mod.ts";
-import {
-  fingerprintOf,
-  InvalidSchema,
-  loadFormat,
-  type ParsedSchema,
-  type ParseSchema,
-  type SchemaSource,
-  sourceOf,
-} from "../../formats/mod.ts";
-import { PARTS, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
+import { InvalidSchema, loadFormat, type ParsedSchema, type ParseSchema, type SchemaSource, sourceOf } from "../../formats/mod.ts";
+import { fingerprintOf, PARTS, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
 import { busy, SerialQueue } from "./serial_queue.ts";
 
 /** Measured memory of parsed schemas: for each character, and once. A Protobuf schema can import the standard files. */
@@ -23,6 +15,10 @@ const PARSED_BYTES = {
 } as const;
 /** After a longer step, the rest of the node gets as much time before the next step. */
 const SHORT_STEP_MS = 5;
+
+export type TextForm = "canonical" | "normalized";
+
+export const textOf = (parsed: ParsedSchema, form: TextForm): string => form === "canonical" ? parsed.canonical : parsed.normalized();
 
 interface Cached {
   /** Null after the eviction. */
@@ -40,7 +36,7 @@ export class SchemaParser {
   readonly #cached = new Set<Cached>();
   readonly #cachedBytesMax: number;
   #cachedBytes = 0;
-  readonly #hashes = { canonical: new WeakMap<SchemaVersion, string>(), normalized: new WeakMap<SchemaVersion, string>() };
+  readonly #hashes = new WeakMap<SchemaVersion, Partial<Record<`${TextForm} ${boolean}`, string>>>();
   #restUntil = -Infinity;
 
   /** @param shareBytes the node's memory for the registry. */
@@ -102,16 +98,36 @@ export class SchemaParser {
     return entry.result;
   }
 
-  /** Returns `hashOf` the text that a version would get if it were registered now. Another registry may have stored it in another layout. */
-  async hashOfText(registry: Registry, version: SchemaVersion, form: "canonical" | "normalized", deadline: Deadline): Promise<string> {
-    const hash = this.#hashes[form].get(version) ??
-      await this.use(registry, version, deadline, (parsed) => hashOf(form === "canonical" ? parsed.canonical : parsed.normalized()))
-        .catch((error) => {
-          if (error instanceof InvalidSchema) return null;
-          throw error;
-        });
-    if (hash !== null) this.#hashes[form].set(version, hash);
-    return hash ?? hashOf(version.schema);
+  /**
+   * Returns `hashOf` the text that a version would get if it were registered now, or null if it would get none. Another registry may have
+   * stored it in another layout.
+   * @param isInline whether the references are written inline.
+   */
+  async hashOfText(
+    registry: Registry,
+    version: SchemaVersion,
+    form: TextForm,
+    isInline: boolean,
+    deadline: Deadline,
+  ): Promise<string | null> {
+    const key = `${form} ${isInline}` as const;
+    const known = this.#hashes.get(version)?.[key];
+    if (known !== undefined) return known;
+    const parse = await loadFormat(version.schemaType);
+    const inline = (text = "") => parse({ type: version.schemaType, text, references: new Map() });
+    try {
+      const hash = await this.use(
+        registry,
+        version,
+        deadline,
+        (parsed) => hashOf(textOf(isInline ? inline(parsed.formatted("resolved")) : parsed, form)),
+      );
+      this.#hashes.set(version, { ...this.#hashes.get(version), [key]: hash });
+      return hash;
+    } catch (error) {
+      if (error instanceof InvalidSchema) return null;
+      throw error;
+    }
   }
 
   #parseAndCache(parse: ParseSchema, registry: Registry, version: SchemaVersion): ParsedSchema {

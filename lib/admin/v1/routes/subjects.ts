@@ -117,8 +117,13 @@ export function subjectRoutes(api: Api, services: RegistryServices): void {
     answer: SubjectVersion,
     answers: { 200: "The version" },
   }, async ({ params: { subject, version }, deadline }) => {
-    const found = versionOf(await services.schemas.current(deadline), subject, version, true);
-    const references = found.references.map((reference) => ({ ...reference, subject: referencedName(reference.subject, subject) }));
+    const registry = await services.schemas.current(deadline);
+    const found = versionOf(registry, subject, version, true);
+    const references = found.references.map((reference) => ({
+      name: reference.name,
+      subject: referencedName(reference.subject, subject),
+      version: registry.resolve(reference, found)?.version ?? reference.version,
+    }));
     return { status: 200, body: { ...versionRow(found), guid: found.guid, schema: found.schema, references } };
   });
 }

@@ -97,3 +97,28 @@ test("filter.matches() reports a record whose fields it cannot read, unless anot
   expect(await isReported("id=7", { in: "headers" })).toBe(false);
   expect(await isReported("{}", { in: "key" })).toBe(true);
 });
+
+test.each<[string, string, boolean]>([
+  ["12345678901234567890.123456789", ">12345678901234567890.123456788", true],
+  ["12345678901234567890.123456789", "=12345678901234567890.12345679", false],
+  ["-0.10000000000000000001", "<-0.1", true],
+  ["0.1", "<0.10000000000000000001", true],
+  ["99.999999999999999999", "<1e2", true],
+  ["100.000000000000000000", "=1e2", true],
+  ["1e-2000", ">0", true],
+  ["-0.0", "=0", true],
+  ["9".repeat(400), ">1", true],
+  ['"2024-05-01T00:00:00.000Z"', ">2024-05-01", false],
+  ['"2024-05-01T00:00:00.000000001Z"', ">2024-05-01", true],
+  ['"2024-05-01T12:00:00.000Z"', "=2024-05-01T14:00+02:00", true],
+  ['"2024-05-01T12:00:00.000"', "<=2024-05-01T12:00", true],
+  ['"2024-05-01"', ">2024-04", true],
+  ['"+010000-01-01"', ">2024-05-01", true],
+  ['"-000002-01-01"', "<-000001-01-01", true],
+  ['"2024-05-01"', "<+010000-01-01", true],
+  ['"12:00:00.000"', "=12:00", true],
+  ['"12:00:00.000"', "<2024-05-01", false],
+])("a field search compares numbers and times exactly, case %#", async (json, comparison, expected) => {
+  const filter = await compileFilter({ field: `a${comparison}` });
+  expect(filter.matches({ key: null, value: Buffer.from(`{"a":${json}}`), headers: [] })).toBe(expected);
+});

@@ -10,7 +10,8 @@ export const searchCommand = command({
   name: "search",
   summary: "print the records of a topic that match a text, pattern or JSON field",
   details: `Searches keys, values and headers, oldest records first. The search is case-sensitive; a regular expression can start with (?i).
-A comparison has a path with dots, one of = != < <= > >=, and a value. Integers are compared exactly. There is no "and" or "or", and there are no wildcards.
+A comparison has a path with dots, one of = != < <= > >=, and a value. Numbers and times are compared exactly. A time without a zone is in UTC, and a date means its midnight.
+There is no "and" or "or", and there are no wildcards.
 Put names and values with spaces or other special characters in double quotes. items.0.sku is a field of the first element of an array, and items.sku of any element.
 
 A field search exits with 1 if records with a schema need --decode, or if it finds nothing while some records are not JSON.`,

@@ -10,15 +10,15 @@ export interface Comparison {
   readonly value: string;
 }
 
-export const JSON_NUMBER = /^-?(?:0|[1-9]\d{0,99})(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
+export const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 
 const QUOTED = /^"(?:[^"\\]|\\.)*"/s;
 /** `$oid` and `@timestamp` are usual names. `$` and `@` alone are the root in JSONPath. */
 const PLAIN_NAME = /^[$@]?[\p{L}\p{N}_](?:[\p{L}\p{M}\p{N}_-]*[\p{L}\p{M}\p{N}_])?/u;
 const OPERATOR = /^\s*(?:[=!<>]=|[=<>])/;
 /** A word, a number, an id, a time or an e-mail address. Two dots are a range in other tools. */
-const PLAIN_VALUE = /^(?!.*\.\.)-?[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.:@/+-]*$/u;
-const TIME = /^(?:\d{4}-\d\d(?:-\d\d(?:T|$)|$)|\d\d:\d\d)/;
+const PLAIN_VALUE = /^(?!.*\.\.)(?:-|\+(?=\d{4,9}-\d\d-\d\d))?[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.:@/+-]*$/u;
+const TIME = /^(?:(?:\d{4}|[+-]\d{4,9})-\d\d(?:-\d\d(?:T|$)|$)|\d\d:\d\d)/;
 const CONJUNCTION = /\s(?:and|or)\s|&&|\|\|/i;
 
 const FORM = 'a path, one of = != < <= > >=, and a value, for example "customer.id=7"';

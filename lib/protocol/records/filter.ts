@@ -1,5 +1,6 @@
 /** Decides whether a record matches a search. The HTTP API and the command line share this filter. A filter is never executed as code. */
-import { isExactNumber, mayHaveInexactNumber } from "../exact_json.ts";
+import { isExactNumber, mayHaveInexactNumber, significantDigits } from "../exact_json.ts";
+import { compareIsoTimes, parseIsoTime } from "../iso_time.ts";
 import { expandedLength, foldsTooMuch, WIDE_RANGES_MAX } from "../regex_cost.ts";
 import { type Comparison, JSON_NUMBER, parseComparison } from "./comparison.ts";
 import type { RecordHeader } from "./record.ts";
@@ -127,13 +128,14 @@ function comparing(source: string): Condition {
   if ("accepted" in comparison) throw new InvalidFilter("field", comparison.accepted);
   const { path, operator, value: wanted } = comparison;
   const accepts = ORDERS[operator === "!=" ? "=" : operator];
+  const compare = comparerTo(wanted);
   return {
     stepsPerByte: 2,
     test(bytes) {
       const json = parseExactly(textOf(bytes));
       if (json === undefined) return bytes.length === 0 ? false : "unreadable";
       const found = path.reduce(fieldsOf, [json]);
-      const isAccepted = found.flat().some((value) => !isContainer(value) && accepts(compare(String(value), wanted)));
+      const isAccepted = found.flat().some((value) => !isContainer(value) && accepts(compare(String(value))));
       return operator === "!=" ? found.length > 0 && !isAccepted : isAccepted;
     },
   };
@@ -166,11 +168,35 @@ function parseExactly(text: string): unknown {
   }
 }
 
-const INTEGER = /^-?(?:0|[1-9]\d{0,99})$/;
+/** Returns a function that compares numbers and times by value, and anything else as text. A number and a text have no order: NaN. */
+function comparerTo(wanted: string): (value: string) => number {
+  if (JSON_NUMBER.test(wanted)) return comparerToNumber(wanted);
+  const wantedTime = parseIsoTime(wanted);
+  return (value) => {
+    const time = wantedTime && parseIsoTime(value);
+    return time ? compareIsoTimes(time, wantedTime) : JSON_NUMBER.test(value) ? NaN : order(value, wanted);
+  };
+}
 
-/** Compares two numbers by value, and anything else as text. Returns NaN for a number and a text, which have no order. */
-function compare(left: string, right: string): number {
-  const [a, b] = [left, right].map((text) => INTEGER.test(text) ? BigInt(text) : JSON_NUMBER.test(text) ? Number(text) : text);
-  if ((typeof a === "string") !== (typeof b === "string")) return NaN;
-  return a! < b! ? -1 : a! > b! ? 1 : 0;
+function comparerToNumber(wanted: string): (value: string) => number {
+  const [rounded, exact] = [Number(wanted), scientific(wanted)];
+  const exactly = (value: string) => {
+    const { sign, exponent, digits } = scientific(value);
+    return sign - exact.sign || sign * (order(exponent, exact.exponent) || order(digits, exact.digits));
+  };
+  // The exact comparison is slow, so its most frequent case is computed only once.
+  const usual = String(rounded);
+  const orderOfUsual = exactly(usual);
+  return (value) => !JSON_NUMBER.test(value) ? NaN : order(Number(value), rounded) || (value === usual ? orderOfUsual : exactly(value));
+}
+
+const order = <T>(a: T, b: T): number => a < b ? -1 : a > b ? 1 : 0;
+
+/** Splits a JSON number into its sign, the place of its first significant digit, and its significant digits. */
+function scientific(number: string): { readonly sign: number; readonly exponent: number; readonly digits: string } {
+  const [mantissa = "", exponent = 0] = number.split(/e/i);
+  const digits = significantDigits(mantissa);
+  const point = mantissa.includes(".") ? mantissa.indexOf(".") : mantissa.length;
+  const first = mantissa.replace(".", "").search(/[1-9]/);
+  return { sign: digits === "" ? 0 : number[0] === "-" ? -1 : 1, exponent: point - first + Number(exponent), digits };
 }

@@ -12,7 +12,6 @@ const quoted = (path: string) => JSON.stringify(join(root, path));
 
 /** Dependencies that are copied into the package, with the reason. */
 export const COPIED_PACKAGES: Readonly<Record<string, string>> = {
-  "avsc": "requires built-in modules, which fails in a bundle of ES modules",
   "node-forge": "requires built-in modules, which fails in a bundle of ES modules",
   "prom-client": "requires built-in modules, which fails in a bundle of ES modules",
   "re2js": "is loaded with a `require` that bundlers do not see",

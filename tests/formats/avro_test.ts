@@ -42,21 +42,96 @@ test.each<[string, unknown]>([
   ['Order.f: the type "constructor" is unknown', order("constructor")],
   ["Order.f: expected a type, but found null", order([null])],
   ["Order.f: duplicate union branch", order(["long", "long"])],
-  ['Order.f: the default null does not match string: use a union with "null"', order("string", { default: null })],
   ["Order.f: invalid F size", order(fixed(-1))],
   ["already exists", order(order("int"))],
   ['two fields have the name "a"', record("R", field("a", "int"), field("a", "int"))],
-  ["invalid name", record(INJECTION)],
-  ["invalid field name", record("R", field(INJECTION, "int"))],
-  ["use distinct symbols", enumOf(INJECTION)],
+  ['another type "E" already exists', record("R", field("a", enumOf("A")), field("b", enumOf("B")))],
+  ["Order.f: a union contains a union", order([["int"]])],
+  ['Order.f: the order "up" is unknown', order("int", { order: "up" })],
+  ["use distinct symbols", enumOf("A", "A")],
+  // The canonical text nests each definition in the one before.
+  ["levels", times(100, (i) => record(`R${i}`, field("next", i < 99 ? `R${i + 1}` : "int")))],
   ["characters: shorten", order("int", { doc: "x".repeat(600_000) })],
   ["levels", times(300, () => 0).reduce<unknown>(array, "int")],
-  ["levels", order("Order", { default: {} })],
-  ["too many", doubling(40, { default: {} })],
   ["too many", times(5000, (i) => record(`R${i}`))],
   ["too many", record("R", ...times(15_000, (i) => field(`f${i}`, "int")))],
   ["too many", { ...record(`${"n".repeat(900)}.R`), aliases: times(50_000, (i) => `a${i}`) }],
 ])("parseAvro() refuses case %#: %s", (message, schema) => expectError(() => parse(schema), InvalidSchema, message));
+
+test.each<[string, unknown]>([
+  ['Order.f: the default null does not match string: use a union with "null"', order("string", { default: null })],
+  ["Order.f: the default 1 does not match any branch", order(["null", "string"], { default: 1 })],
+  ['E: the default "B" is not a symbol', { ...enumOf("A"), default: "B" }],
+  ["invalid name", record(INJECTION)],
+  ["invalid field name", record("R", field(INJECTION, "int"))],
+  ["invalid symbol", enumOf(INJECTION)],
+  ["levels", order("Order", { default: {} })],
+  ["too many", doubling(40, { default: {} })],
+])("defects() reports case %#: %s", (message, schema) => {
+  expect(parse(schema).defects()).toEqual([expect.stringContaining(message)]);
+  expect(parse(schema).canonical).toBe(JSON.stringify(schema));
+});
+
+test("a schema with a wrong default can be used and corrected", () => {
+  const [stored, corrected] = [order("string", { default: null }), order(["null", "string"], { default: null })];
+  expect(parse(stored).decode(parse(stored).encode('{"f":"a"}'))).toBe('{"f":"a"}');
+  expectError(() => parse(stored).encode("{}"), InvalidPayload, "Order.f: the field is missing and its default null is invalid");
+  expect(problems(corrected, stored)).toEqual([]);
+  expect(problems(stored, record("Order"))).toEqual([]);
+  expect(parse(corrected).defects()).toEqual([]);
+  expect(parseText('["null","Order"]', [["Order", JSON.stringify(stored)]]).defects()).toEqual([]);
+});
+
+test("problemsReading() ignores the default of an enum if it is not a symbol", () => {
+  expect(problems({ ...enumOf("A"), default: "C" }, enumOf("A", "B"))).toHaveLength(1);
+});
+
+// The expected texts in the next tests are those of Confluent Schema Registry 8.3.1.
+const withField = (rest: string) => `{"type":"record","name":"R","namespace":"n","fields":[{"name":"f","type":${rest}}]}`;
+
+test.each([
+  ['"double","default":0', '"double","default":0.0'],
+  ['"float","default":16777217', '"float","default":1.6777216E7'],
+  ['"double","default":4.9e-324', '"double","default":4.9E-324'],
+  ['["double","null"],"default":1', '["double","null"],"default":1.0'],
+  ['["null","string"],"default":"A"', '["null","string"]'],
+  ['"bytes","default":"€"', '"bytes","default":"?"'],
+  [
+    '{"type":"map","values":"float"},"default":{"2":1,"10":2}',
+    '{"type":"map","values":"float"},"default":{"10":2.0,"2":1.0}',
+  ],
+  [
+    '{"type":"bytes","scale":0,"a":1,"precision":4,"logicalType":"decimal"}',
+    '{"type":"bytes","logicalType":"decimal","precision":4,"a":1,"scale":0}',
+  ],
+  ['{"type":"long","logicalType":"date","a":1}', '{"type":"long","a":1,"logicalType":"date"}'],
+  ['{"type":"error","name":"S","namespace":"","doc":"","fields":[]}', '{"type":"record","name":"S","fields":[]}'],
+])("normalized() converts %s", (written, expected) => {
+  expect(parseText(withField(written)).normalized()).toBe(withField(expected));
+  expect(parseText(withField(expected)).normalized()).toBe(withField(expected));
+});
+
+test("parseAvro() keeps the order of keys that are numbers", () => {
+  const text = withField('{"type":"map","values":"int"},"default":{"a":1,"7":2},"z":1,"3":2');
+  expect(parseText(text).canonical).toBe(text);
+  expect(JSON.parse(parseText(text).decode(parseText(text).encode("{}")))).toEqual({ f: { a: 1, 7: 2 } });
+});
+
+test("parseAvro() accepts a type before its definition, and an equal second definition", () => {
+  const expected = JSON.stringify(record("R", field("a", enumOf("A")), field("b", "E")));
+  expect(parse(record("R", field("a", "E"), field("b", enumOf("A")))).canonical).toBe(expected);
+  expect(parse(record("R", field("a", enumOf("A")), field("b", enumOf("A")))).canonical).toBe(expected);
+});
+
+test("formatted() resolves references, and the canonical text repeats only their inner types", () => {
+  const address = record("Address", field("kind", enumOf("A")));
+  const references: [string, string][] = [["Address", JSON.stringify(address)]];
+  const user = parseText(JSON.stringify(record("User", field("home", "Address"), field("work", "Address"))), references);
+  expect(user.formatted("resolved")).toBe(JSON.stringify(record("User", field("home", address), field("work", "Address"))));
+  expect(user.formatted("serialized")).toBeUndefined();
+  expect(parseText(user.formatted("resolved")!, references).canonical).toBe(user.canonical);
+  expect(parseText('["null","E"]', references).canonical).toBe(JSON.stringify(["null", enumOf("A")]));
+});
 
 test.each<[string, unknown, unknown]>([
   ["READER_FIELD_MISSING_DEFAULT_VALUE", order("int"), record("Order")],

@@ -119,7 +119,7 @@ class Comparison {
   }
 
   #enum(reader: EnumType, writer: EnumType): void {
-    if (reader.hasDefault) return;
+    if (reader.default !== undefined && reader.symbols.has(reader.default)) return;
     for (const name of writer.names) this.#spendOn(name);
     const missing = writer.names.filter((name) => !reader.symbols.has(name));
     if (missing.length === 0) return;

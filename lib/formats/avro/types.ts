@@ -1,47 +1,71 @@
 /** Parsed Avro types, and the limit on the work with them. Source: Apache Avro specification 1.12. */
 
-import type avsc from "avsc";
-import { type Json, printJson } from "../json_text.ts";
+import type { Buffer } from "node:buffer";
+import { type Json, type JsonObject, printJson } from "../json_text.ts";
+import type { Logical } from "./logical.ts";
 
 interface Common {
   /** The full name of a named type, otherwise the kind. Identifies a branch of a union. */
   readonly name: string;
-  readonly codec: avsc.Type;
+  /** The attributes that the specification does not reserve, as `parseSchemaJson` returns them. */
+  readonly properties?: JsonObject;
 }
 
 export interface Named extends Common {
   readonly shortName: string;
   /** Full names. */
   readonly aliases: ReadonlySet<string>;
+  readonly doc: string | undefined;
+  readonly properties: JsonObject;
 }
 
 export interface Field {
   readonly name: string;
-  /** The name in the values of avsc. */
-  readonly key: string;
   readonly type: AvroType;
   readonly aliases: readonly string[];
+  /** In a stored schema, it may not match the type. */
   readonly default: Json | undefined;
+  /** The default as `parseSchemaJson` returns it. */
+  readonly writtenDefault: Json | undefined;
+  readonly doc: string | undefined;
+  readonly order: string;
+  readonly properties: JsonObject;
 }
 
-export const PRIMITIVES = ["null", "boolean", "int", "long", "float", "double", "bytes", "string"] as const;
-export type RecordType = Named & { readonly kind: "record"; readonly fields: ReadonlyMap<string, Field> };
-/** `symbols` maps each symbol to its name in avsc, and `names` lists the symbols by index. */
+const PRIMITIVES = ["null", "boolean", "int", "long", "float", "double", "bytes", "string"] as const;
+export const isPrimitive = (name: string): name is typeof PRIMITIVES[number] => (PRIMITIVES as readonly string[]).includes(name);
+
+export type RecordType = Named & { readonly kind: "record"; readonly isError: boolean; readonly fields: ReadonlyMap<string, Field> };
+/** `symbols` maps each symbol to its index, and `names` lists the symbols by index. */
 export type EnumType = Named & {
   readonly kind: "enum";
-  readonly symbols: ReadonlyMap<string, string>;
+  readonly symbols: ReadonlyMap<string, number>;
   readonly names: readonly string[];
-  readonly hasDefault: boolean;
+  readonly default: string | undefined;
 };
+type FixedType = Named & { readonly kind: "fixed"; readonly size: number; readonly logical: Logical<Buffer> | undefined };
+export type NamedType = RecordType | EnumType | FixedType;
+export type BytesType = FixedType | Common & { readonly kind: "bytes"; readonly logical?: Logical<Buffer> | undefined };
+export type IntegerType = Common & { readonly kind: "int" | "long"; readonly logical?: Logical<bigint> | undefined };
 export type UnionType = Common & { readonly kind: "union"; readonly branches: readonly AvroType[] };
 export type CollectionType = Common & { readonly kind: "array" | "map"; readonly items: AvroType };
 export type AvroType =
-  | Common & { readonly kind: typeof PRIMITIVES[number] }
-  | Named & { readonly kind: "fixed"; readonly size: number }
-  | RecordType
-  | EnumType
+  | Common & { readonly kind: "null" | "boolean" | "float" | "double" | "string" }
+  | IntegerType
+  | BytesType
+  | NamedType
   | UnionType
   | CollectionType;
+
+/** Returns the full name. A name that starts with its only dot has no namespace. */
+export function qualify(name: string, space: string): string {
+  return (name.includes(".") ? name : `${space}.${name}`).replace(/^\.(?=[^.]*$)/, "");
+}
+
+export function split(name: string): [space: string, shortName: string] {
+  const dot = name.lastIndexOf(".");
+  return [name.slice(0, Math.max(dot, 0)), name.slice(dot + 1)];
+}
 
 /** A step takes about as long as decoding one number. */
 const STEPS_MAX = 200_000;
@@ -61,8 +85,7 @@ export class Walk {
   }
 
   get path(): string {
-    const path = this.#path.map((part) => typeof part === "number" ? `[${part}]` : part && `.${part}`).join("").replace(/^\./, "");
-    return path.length > 200 ? `${path.slice(0, 100)}…${path.slice(-100)}` : path;
+    return pathText(this.#path);
   }
 
   spend(steps: number): void {
@@ -80,8 +103,19 @@ export class Walk {
   }
 
   error(message: string): Error {
-    return new this.#Failure(this.path === "" ? message : `${this.path}: ${message}`);
+    return this.laterError(message)();
   }
+
+  /** Remembers the current field for an error that may never be needed. */
+  laterError(message: string): () => Error {
+    const parts = [...this.#path];
+    return () => new this.#Failure([pathText(parts), message].filter((part) => part !== "").join(": "));
+  }
+}
+
+function pathText(parts: readonly (string | number)[]): string {
+  const path = parts.map((part) => typeof part === "number" ? `[${part}]` : part && `.${part}`).join("").replace(/^\./, "");
+  return path.length > 200 ? `${path.slice(0, 100)}…${path.slice(-100)}` : path;
 }
 
 /** Returns the first part of all paths. */

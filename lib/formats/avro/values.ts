@@ -1,18 +1,22 @@
 /**
  * Converts between Avro records and plain JSON. Bytes are strings with one character per byte, as in Avro's JSON encoding. Logical types
- * appear as their underlying types. The value of a union is wrapped as `{"branch": value}` only if the branch would be unclear.
+ * appear as people write them, and their invalid values as the underlying type. A value is wrapped only if it would be unclear: as
+ * `{"branch": value}` in a union, and as `{"raw": bytes}` if the bytes of a logical type look like text.
  */
 
-import avsc from "avsc";
 import { Buffer, isUtf8 } from "node:buffer";
 import { InvalidPayload } from "../format.ts";
 import { isJsonObject, type Json, type JsonObject, member, parseJson } from "../json_text.ts";
-import { isNumber } from "./java_json.ts";
+import { BinaryReader, BinaryWriter } from "./binary.ts";
+import { isNumber, shortestFloat } from "./java_json.ts";
+import type { Logical } from "./logical.ts";
 import {
   type AvroType,
+  type BytesType,
   CHARACTERS_PER_STEP,
   type CollectionType,
   describe,
+  type IntegerType,
   type RecordType,
   rootPath,
   show,
@@ -22,8 +26,9 @@ import {
 
 const JSON_LENGTH_MAX = 1024 * 1024;
 const TOO_LARGE = "the record is too large to convert between Avro and JSON: use a client with an Avro serializer";
-/** Reads counts, lengths and indexes. avsc does not limit this type to 32 bits when it reads. */
-const VARINT = avsc.Type.forSchema("int");
+/** Steps for one value of a logical type. Each character of its text adds a fraction of a step. */
+const LOGICAL_STEPS = 3;
+const RAW = "raw";
 const JSON_KINDS = {
   null: "null",
   boolean: "boolean",
@@ -41,6 +46,8 @@ const JSON_KINDS = {
   union: "",
 } as const;
 const isNonFinite = (value: unknown) => value === "NaN" || value === "Infinity" || value === "-Infinity";
+const isPrintable = (text: string) => !/[^ -~]/.test(text);
+const logicalOf = (type: AvroType) => "logical" in type ? type.logical : undefined;
 
 function jsonKind(value: Json): string {
   return value === null ? "null" : Array.isArray(value) ? "array" : isNumber(value) ? "number" : typeof value;
@@ -73,9 +80,24 @@ export function isValidDefault(type: AvroType, value: Json | undefined, walk: Wa
   });
 }
 
-function branchesOfKind(union: UnionType, kind: string, walk: Walk): AvroType[] {
-  walk.spend(union.branches.length / 8);
-  return union.branches.filter((branch) => JSON_KINDS[branch.kind] === kind);
+/**
+ * Returns the branches that a value without a wrapper can mean. Those that show their values in this way come before the logical types
+ * that only accept it.
+ * @param text the value, if it is a string.
+ */
+function branchesFor({ branches }: UnionType, kind: string, text: string, walk: Walk): AvroType[] {
+  walk.spend(branches.length / 8);
+  const showing = branches.filter((branch) => {
+    const logical = logicalOf(branch);
+    if (logical === undefined) return JSON_KINDS[branch.kind] === kind;
+    if (logical.shownAs !== kind) return false;
+    // Parsing is slow, and needless if the only other branch is null.
+    if (kind === "number" || branches.length === 2 && branches.some((other) => other.kind === "null")) return true;
+    walk.spend(LOGICAL_STEPS);
+    return typeof logical.parse(text) !== "string";
+  });
+  const accepts = (branch: AvroType) => kind === "string" || kind === (JSON_KINDS[branch.kind] === "number" ? "number" : "object");
+  return showing.length > 0 ? showing : branches.filter((branch) => logicalOf(branch) && accepts(branch));
 }
 
 /** Returns the branch that an object with only this key selects. */
@@ -87,111 +109,162 @@ function namedBranch(union: UnionType, key: string | undefined, walk: Walk): Avr
 
 export function encode(type: AvroType, json: string): Uint8Array {
   if (json.length > JSON_LENGTH_MAX) throw new InvalidPayload(TOO_LARGE);
-  const walk = new Walk(InvalidPayload, TOO_LARGE);
-  const value = walk.into(rootPath(type), () => toAvsc(type, parseJson(json, InvalidPayload), false, walk));
-  // Confluent's serializers write no length if the whole schema is "bytes".
-  return type.kind === "bytes" ? value as Buffer : type.codec.toBuffer(value);
+  return new Encoder().all(type, json);
 }
 
-/** Checks a value, fills in defaults, and returns the form that avsc encodes. */
-function toAvsc(type: AvroType, value: Json, isDefault: boolean, walk: Walk): unknown {
-  if (type.kind === "union") return unionToAvsc(type, value, isDefault, walk);
-  const mismatch = (expected: string) => walk.error(`expected ${expected}, but found ${show(value)}`);
-  if (!fits(type, value)) throw mismatch(describe(type));
-  const text = typeof value === "string" || isNumber(value) ? value.toString() : "";
-  walk.spend(1 + text.length / CHARACTERS_PER_STEP);
-  switch (type.kind) {
-    case "record":
-      return recordToAvsc(type, value as JsonObject, isDefault, walk);
-    case "array":
-      return (value as Json[]).map((item, index) => walk.into(index, () => toAvsc(type.items, item, isDefault, walk)));
-    case "map": {
-      const keys = Object.keys(value as JsonObject);
-      for (const key of keys) walk.spend(3 + wellFormed(key, walk).length / CHARACTERS_PER_STEP);
-      const convert = (key: string) => walk.into(key, () => toAvsc(type.items, (value as JsonObject)[key]!, isDefault, walk));
-      return Object.fromEntries(keys.map((key) => [key, convert(key)]));
-    }
-    case "enum":
-      if (!type.symbols.has(text)) throw mismatch(`one of ${show(type.names)}`);
-      return type.symbols.get(text);
-    case "bytes":
-    case "fixed":
-      if (/[\u0100-\uffff]/.test(text)) throw mismatch("one character from \\u0000 to \\u00ff for each byte");
-      if (type.kind === "fixed" && text.length !== type.size) throw mismatch(`${type.size} bytes`);
-      return Buffer.from(text, "latin1");
-    case "string":
-      return wellFormed(text, walk);
-    case "long":
-      walk.spend(1);
-      return BigInt(text);
-    case "int":
-    case "float":
-    case "double": {
-      const number = type.kind === "float" ? Math.fround(Number(text)) : Number(text);
-      if (!Number.isFinite(number) && !isNonFinite(value)) throw mismatch(`a number in the range of ${type.kind}`);
-      return number;
-    }
-    default:
-      return value;
-  }
-}
+/** Checks values and fills in defaults. A default has the form of the underlying type, and never a wrapper. */
+class Encoder {
+  readonly #walk = new Walk(InvalidPayload, TOO_LARGE);
+  readonly #writer = new BinaryWriter();
 
-function wellFormed(text: string, walk: Walk): string {
-  if (!text.isWellFormed()) throw walk.error("the string has half of a surrogate pair: write valid Unicode");
-  return text;
-}
-
-function recordToAvsc(type: RecordType, value: JsonObject, isDefault: boolean, walk: Walk): unknown {
-  const unknown = isDefault ? undefined : Object.keys(value).find((key) => !type.fields.has(key));
-  if (unknown !== undefined) throw walk.error(`the field ${show(unknown)} is unknown: use only ${show([...type.fields.keys()])}`);
-  const record: Record<string, unknown> = {};
-  for (const field of type.fields.values()) {
-    record[field.key] = walk.into(field.name, () => {
-      const given = member(value, field.name);
-      if (given !== undefined) return toAvsc(field.type, given, isDefault, walk);
-      if (field.default === undefined) throw walk.error(`the field is missing and has no default: add a value of ${describe(field.type)}`);
-      return toAvsc(field.type, field.default, true, walk);
+  all(type: AvroType, json: string): Uint8Array {
+    return this.#walk.into(rootPath(type), () => {
+      const value = parseJson(json, InvalidPayload);
+      // Confluent's serializers write no length if the whole schema is "bytes".
+      if (type.kind === "bytes") return this.#bytes(type, value, false);
+      this.#value(type, value, false);
+      return this.#writer.written;
     });
   }
-  return record;
-}
 
-function unionToAvsc(union: UnionType, value: Json, isDefault: boolean, walk: Walk): unknown {
-  const wrap = (branch: AvroType, inner: Json) => {
-    walk.spend(2);
-    return branch.kind === "null" ? null : { [branch.codec.branchName!]: toAvsc(branch, inner, isDefault, walk) };
-  };
-  if (isDefault) return wrap(union.branches.find((branch) => isValidDefault(branch, value, walk))!, value);
-  const keys = isJsonObject(value) ? Object.keys(value) : [];
-  const named = keys.length === 1 && namedBranch(union, keys[0], walk);
-  if (named) return wrap(named, (value as JsonObject)[named.name]!);
-  const [first, second] = branchesOfKind(union, jsonKind(value), walk);
-  if (!first) throw walk.error(`expected one of ${describe(union)}, but found ${show(value)}`);
-  if (second) throw walk.error(`the value can be ${first.name} or ${second.name}: name the type, as in {"${first.name}": ${show(value)}}`);
-  return wrap(first, value);
+  #value(type: AvroType, value: Json, isDefault: boolean): void {
+    const [walk, writer] = [this.#walk, this.#writer];
+    walk.spend(1);
+    if (type.kind === "union") return this.#union(type, value, isDefault);
+    if (type.kind === "bytes") return writer.bytes(this.#bytes(type, value, isDefault));
+    if (type.kind === "fixed") return writer.fixed(this.#bytes(type, value, isDefault));
+    if ((type.kind === "int" || type.kind === "long") && type.logical && !isDefault && !isNumber(value)) {
+      return writer.long(this.#parse(type.logical, value));
+    }
+    if (!fits(type, value)) throw this.#mismatch(describe(type), value);
+    const text = typeof value === "string" || isNumber(value) ? value.toString() : "";
+    walk.spend(text.length / CHARACTERS_PER_STEP);
+    switch (type.kind) {
+      case "record":
+        return this.#record(type, value as JsonObject, isDefault);
+      case "array":
+      case "map":
+        return this.#collection(type, value as Json[] | JsonObject, isDefault);
+      case "enum":
+        if (!type.symbols.has(text)) throw this.#mismatch(`one of ${show(type.names)}`, value);
+        return writer.long(type.symbols.get(text)!);
+      case "string":
+        return this.#string(text);
+      case "int":
+      case "long":
+        return writer.long(BigInt(text));
+      case "float":
+      case "double": {
+        const number = type.kind === "float" ? Math.fround(Number(text)) : Number(text);
+        if (!Number.isFinite(number) && !isNonFinite(value)) throw this.#mismatch(`a number in the range of ${type.kind}`, value);
+        return writer.float(number, type.kind);
+      }
+      case "boolean":
+        return writer.fixed(Uint8Array.of(value ? 1 : 0));
+    }
+  }
+
+  #bytes(type: BytesType, given: Json, isDefault: boolean): Buffer {
+    const logical = isDefault ? undefined : type.logical;
+    const isWrapped = logical && isJsonObject(given) && Object.keys(given).join() === RAW;
+    const value = isWrapped ? given[RAW]! : given;
+    if (logical && !isWrapped && (typeof value !== "string" || isPrintable(value))) {
+      // A short number can fill a huge fixed type.
+      this.#walk.spend(type.kind === "fixed" ? type.size / CHARACTERS_PER_STEP : 0);
+      return this.#parse(logical, value);
+    }
+    if (typeof value !== "string") throw this.#mismatch(describe(type), value);
+    this.#walk.spend(value.length / CHARACTERS_PER_STEP);
+    if (/[\u0100-\uffff]/.test(value)) throw this.#mismatch("one character from \\u0000 to \\u00ff for each byte", value);
+    if (type.kind === "fixed" && value.length !== type.size) throw this.#mismatch(`${type.size} bytes`, value);
+    return Buffer.from(value, "latin1");
+  }
+
+  #parse<Raw extends Buffer | bigint>(logical: Logical<Raw>, value: Json): Raw {
+    const text = typeof value === "string" || isNumber(value) ? value.toString() : "";
+    const raw = logical.parse(text);
+    if (typeof raw === "string") throw this.#mismatch(raw, value);
+    this.#walk.spend(LOGICAL_STEPS + text.length / 8 + (typeof raw === "bigint" ? 0 : Math.min(raw.length, 500) / 2));
+    return raw;
+  }
+
+  #string(text: string): void {
+    if (!text.isWellFormed()) throw this.#walk.error("the string has half of a surrogate pair: write valid Unicode");
+    this.#writer.bytes(Buffer.from(text));
+  }
+
+  #collection(type: CollectionType, value: Json[] | JsonObject, isDefault: boolean): void {
+    const count = Array.isArray(value) ? value.length : Object.keys(value).length;
+    if (count > 0) this.#writer.long(count);
+    for (const [key, item] of Array.isArray(value) ? value.entries() : Object.entries(value)) {
+      if (typeof key === "string") {
+        this.#walk.spend(3 + key.length / CHARACTERS_PER_STEP);
+        this.#string(key);
+      }
+      this.#walk.into(key, () => this.#value(type.items, item, isDefault));
+    }
+    this.#writer.long(0);
+  }
+
+  #record(type: RecordType, value: JsonObject, isDefault: boolean): void {
+    const walk = this.#walk;
+    const unknown = isDefault ? undefined : Object.keys(value).find((key) => !type.fields.has(key));
+    if (unknown !== undefined) throw walk.error(`the field ${show(unknown)} is unknown: use only ${show([...type.fields.keys()])}`);
+    for (const field of type.fields.values()) {
+      walk.into(field.name, () => {
+        const given = member(value, field.name);
+        if (given !== undefined) return this.#value(field.type, given, isDefault);
+        if (isDefault ? field.default !== undefined : isValidDefault(field.type, field.default, walk)) {
+          return this.#value(field.type, field.default!, true);
+        }
+        const problem = field.default === undefined ? "has no default" : `its default ${show(field.default)} is invalid`;
+        throw walk.error(`the field is missing and ${problem}: add a value of ${describe(field.type)}`);
+      });
+    }
+  }
+
+  #union(union: UnionType, value: Json, isDefault: boolean): void {
+    const walk = this.#walk;
+    const write = (branch: AvroType, inner: Json) => {
+      this.#writer.long(union.branches.indexOf(branch));
+      this.#value(branch, inner, isDefault);
+    };
+    if (isDefault) return write(union.branches.find((branch) => isValidDefault(branch, value, walk))!, value);
+    const keys = isJsonObject(value) ? Object.keys(value) : [];
+    const named = keys.length === 1 && namedBranch(union, keys[0], walk);
+    if (named) return write(named, (value as JsonObject)[named.name]!);
+    const [first, second] = branchesFor(union, jsonKind(value), typeof value === "string" ? value : "", walk);
+    if (!first) throw this.#mismatch(`one of ${describe(union)}`, value);
+    if (second) {
+      throw walk.error(`the value can be ${first.name} or ${second.name}: name the type, as in {"${first.name}": ${show(value)}}`);
+    }
+    write(first, value);
+  }
+
+  #mismatch(expected: string, value: Json): Error {
+    return this.#walk.error(`expected ${expected}, but found ${show(value)}`);
+  }
 }
 
 export function decode(type: AvroType, payload: Uint8Array): string {
   return new Decoder(payload).all(type);
 }
 
-/** Reads single values with avsc. Loops over records, arrays and maps itself, because avsc trusts every count. */
 class Decoder {
   readonly #walk = new Walk(InvalidPayload, TOO_LARGE);
-  readonly #bytes: Buffer;
-  #offset = 0;
+  readonly #reader: BinaryReader;
   /** The key of the last record or map, if it had exactly one. */
   #onlyKey: string | undefined;
 
   constructor(payload: Uint8Array) {
-    this.#bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
+    this.#reader = new BinaryReader(payload, (problem) => this.#malformed(problem));
   }
 
   all(type: AvroType): string {
-    this.#walk.spend(this.#bytes.length / CHARACTERS_PER_STEP);
-    if (type.kind === "bytes") return this.#quote(this.#bytes.toString("latin1"));
+    this.#walk.spend(this.#reader.remaining / CHARACTERS_PER_STEP);
+    if (type.kind === "bytes") return this.#bytes(type, this.#take(this.#reader.remaining));
     const json = this.#walk.into(rootPath(type), () => this.#value(type));
-    if (this.#offset < this.#bytes.length) throw this.#malformed("there are bytes after the end of the record");
+    if (this.#reader.remaining > 0) throw this.#malformed("there are bytes after the end of the record");
     return json;
   }
 
@@ -217,28 +290,52 @@ class Decoder {
         return this.#quote(this.#string());
       case "bytes":
       case "fixed":
-        return this.#quote(this.#take(type.kind === "fixed" ? type.size : this.#int()).toString("latin1"));
+        return this.#bytes(type, this.#take(type.kind === "fixed" ? type.size : this.#reader.int()));
       case "float":
+        this.#walk.spend(2);
+        return printFloat(shortestFloat(this.#take(4).readFloatLE()));
       case "double":
-        this.#walk.spend(type.kind === "float" ? 3 : 1);
-        return printFloat(this.#read(type.codec) as number, type.kind);
+        return printFloat(this.#take(8).readDoubleLE());
       case "int":
-        return String(this.#int());
       case "long":
-        this.#walk.spend(1);
-        return String(this.#read(type.codec));
-      default:
-        return String(this.#read(type.codec));
+        return this.#integer(type);
+      case "boolean":
+        return String(this.#reader.byte() !== 0);
+      case "null":
+        return "null";
     }
+  }
+
+  #integer({ kind, logical }: IntegerType): string {
+    this.#walk.spend(kind === "long" ? 1 : 0);
+    const value = kind === "long" ? this.#reader.long() : this.#reader.int();
+    return (logical && this.#print(logical, BigInt(value))) ?? String(value);
+  }
+
+  #bytes({ logical }: BytesType, bytes: Buffer): string {
+    const json = logical && this.#print(logical, bytes);
+    if (json !== undefined) return json;
+    const text = bytes.toString("latin1");
+    if (!logical) return this.#quote(text);
+    // The attempt may have converted a long number.
+    this.#walk.spend(Math.min(bytes.length, 500) / 2);
+    this.#onlyKey = RAW;
+    return isPrintable(text) ? `{"${RAW}":${this.#quote(text)}}` : this.#quote(text);
+  }
+
+  #print<Raw>(logical: Logical<Raw>, raw: Raw): string | undefined {
+    const text = logical.print(raw);
+    this.#walk.spend(LOGICAL_STEPS + (text?.length ?? 0) / 8);
+    return text && logical.shownAs === "string" ? `"${text}"` : text;
   }
 
   #collection(type: CollectionType): string {
     let json = "";
     let length = 0;
     let key: string | undefined;
-    for (let count = this.#int(); count !== 0; count = this.#int()) {
+    for (let count = this.#reader.int(); count !== 0; count = this.#reader.int()) {
       // The size of the block follows a negative count.
-      if (count < 0) this.#int();
+      if (count < 0) this.#reader.int();
       for (const end = length + Math.abs(count); length < end; length++) {
         if (length > 0) json += ",";
         if (type.kind === "map") {
@@ -255,44 +352,29 @@ class Decoder {
   #union(union: UnionType): string {
     const branch = this.#choice(union.branches);
     const json = this.#value(branch);
-    const kind = JSON_KINDS[branch.kind];
-    const isUnclear = branchesOfKind(union, kind, this.#walk).length > 1 || kind === "number" && json.startsWith('"') ||
-      kind === "object" && namedBranch(union, this.#onlyKey, this.#walk);
+    // Reading a character of a long object or array would copy its text at each level.
+    const isSimple = logicalOf(branch) !== undefined || JSON_KINDS[branch.kind] === "number";
+    const kind = !isSimple ? JSON_KINDS[branch.kind] : json[0] === '"' ? "string" : json[0] === "{" ? "object" : "number";
+    const [first, second] = branchesFor(union, kind, kind === "string" ? json.slice(1, -1) : "", this.#walk);
+    const isUnclear = first !== branch || second || kind === "object" && namedBranch(union, this.#onlyKey, this.#walk);
     return isUnclear ? `{${this.#quote(branch.name)}:${json}}` : json;
   }
 
   #choice<T>(choices: readonly T[]): T {
-    const index = this.#int();
+    const index = this.#reader.int();
     if (index < 0 || index >= choices.length) throw this.#malformed(`there is no branch or symbol with the index ${index}`);
     return choices[index]!;
   }
 
   #string(): string {
-    const bytes = this.#take(this.#int());
+    const bytes = this.#take(this.#reader.int());
     if (!isUtf8(bytes)) throw this.#malformed("the string is not UTF-8");
     return bytes.toString();
   }
 
   #take(length: number): Buffer {
     this.#walk.spend(1);
-    if (length < 0 || length > this.#bytes.length - this.#offset) throw this.#malformed(`the record has no room for ${length} bytes`);
-    this.#offset += length;
-    return this.#bytes.subarray(this.#offset - length, this.#offset);
-  }
-
-  #int(): number {
-    const value = this.#read(VARINT) as number;
-    if (value !== (value | 0)) throw this.#malformed("a number or count has more than 32 bits");
-    return value;
-  }
-
-  #read(codec: avsc.Type): unknown {
-    const { value, offset } = codec.decode(this.#bytes, this.#offset);
-    if (offset < 0) throw this.#malformed("the record ends too early");
-    const length = offset - this.#offset;
-    if (length > 10 || length === 10 && this.#bytes[offset - 1]! > 1) throw this.#malformed("a number has more than 64 bits");
-    this.#offset = offset;
-    return value;
+    return this.#reader.take(length);
   }
 
   #quote(text: string): string {
@@ -305,13 +387,6 @@ class Decoder {
   }
 }
 
-/** Returns a short text that encodes to the same bits: 0.1 instead of 0.10000000149011612 for a float. */
-function printFloat(value: number, kind: "float" | "double"): string {
-  if (!Number.isFinite(value)) return `"${value}"`;
-  if (Object.is(value, -0)) return "-0.0";
-  for (let digits = 6; kind === "float" && digits <= 9; digits++) {
-    const short = Number(value.toPrecision(digits));
-    if (Math.fround(short) === value) return String(short);
-  }
-  return String(value);
+function printFloat(value: number): string {
+  return !Number.isFinite(value) ? `"${value}"` : Object.is(value, -0) ? "-0.0" : String(value);
 }

@@ -51,7 +51,8 @@ const DEFAULTS = 'null true 1 1.0 1.50 1e7 -0.0 9223372036854775807 922337203685
 
 function canonical(text: string): string {
   try {
-    return parse(text).canonical;
+    const schema = parse(text);
+    return schema.defects().length > 0 ? "invalid" : schema.canonical;
   } catch (error) {
     if (error instanceof InvalidSchema) return "invalid";
     throw error;

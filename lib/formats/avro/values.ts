@@ -27,7 +27,7 @@ import {
 const JSON_LENGTH_MAX = 1024 * 1024;
 const TOO_LARGE = "the record is too large to convert between Avro and JSON: use a client with an Avro serializer";
 /** Steps for one value of a logical type. Each character of its text adds a fraction of a step. */
-const LOGICAL_STEPS = 3;
+const LOGICAL_STEPS = 6;
 const RAW = "raw";
 const JSON_KINDS = {
   null: "null",
@@ -313,12 +313,12 @@ class Decoder {
   }
 
   #bytes({ logical }: BytesType, bytes: Buffer): string {
+    // A long number takes time to convert, even if it is invalid or only padding.
+    this.#walk.spend(logical ? Math.min(bytes.length, 500) / 4 : 0);
     const json = logical && this.#print(logical, bytes);
     if (json !== undefined) return json;
     const text = bytes.toString("latin1");
     if (!logical) return this.#quote(text);
-    // The attempt may have converted a long number.
-    this.#walk.spend(Math.min(bytes.length, 500) / 2);
     this.#onlyKey = RAW;
     return isPrintable(text) ? `{"${RAW}":${this.#quote(text)}}` : this.#quote(text);
   }

@@ -138,23 +138,28 @@ export class Candidate {
 
   /** Returns the problems with the first of `earlier` that is incompatible at the subject's level. Each names a field and a rule. */
   async problemsWith(earlier: readonly SchemaVersion[]): Promise<readonly string[]> {
+    const { deadline, services: { schemaParser } } = this.#request;
     const level = this.#registry.config(this.schema.subject).compatibilityLevel;
+    // Normalizing can drop an Avro default, so only the text that would be stored counts.
+    const isAsSent = this.schema.schema === this.#parsed.canonical;
+    const parsed = isAsSent ? this.#parsed : await schemaParser.parse(this.#registry, this.schema, deadline);
     for (const version of versionsToCompare(this.#registry, this.schema, earlier)) {
-      const problems = await this.#compare(version, !level.startsWith("FORWARD"), !level.startsWith("BACKWARD"));
+      const problems = await this.#compare(parsed, version, level);
       if (problems.length > 0) return problems.slice(0, PROBLEMS_MAX);
     }
     return [];
   }
 
-  async #compare(version: SchemaVersion, isBackward: boolean, isForward: boolean): Promise<readonly string[]> {
-    const name = `version ${version.version}`;
+  async #compare(parsed: ParsedSchema, version: SchemaVersion, level: string): Promise<readonly string[]> {
+    const [own, name] = ["the new schema", `version ${version.version}`];
     if (version.schemaType !== this.schema.schemaType) {
       return [`The new schema is ${this.schema.schemaType}, but ${name} is ${version.schemaType} (SCHEMA_TYPE_CHANGED)`];
     }
-    const use = <T>(work: (stored: ParsedSchema) => T) => this.#use(version, work);
+    const backward = (stored: ParsedSchema) => parsed.problemsReading(stored, { reader: own, writer: name });
+    const forward = (stored: ParsedSchema) => stored.problemsReading(parsed, { reader: name, writer: own });
     const problems = [
-      ...isBackward ? await use((stored) => this.#parsed.problemsReading(stored, { reader: "the new schema", writer: name })) : [],
-      ...isForward ? await use((stored) => stored.problemsReading(this.#parsed, { reader: name, writer: "the new schema" })) : [],
+      ...level.startsWith("FORWARD") ? [] : await this.#use(version, backward),
+      ...level.startsWith("BACKWARD") ? [] : await this.#use(version, forward),
     ];
     return problems.map(({ path, message, rule }) => `${path}: ${message} (${rule})`);
   }
@@ -181,7 +186,7 @@ function completed(body: SchemaBody, registry: Registry, subject: string): Schem
   const isNeedless = body.ruleSet !== undefined && Object.keys(body.ruleSet).length === 0 && !isImport && latest?.ruleSet === undefined;
   const ruleSet = isNeedless ? undefined : body.ruleSet;
   if (body.schema !== "") return { ...body, id, ruleSet };
-  if (latest === undefined || (body.metadata ?? body.ruleSet ?? body.version) === undefined) {
+  if (latest === undefined || (body.metadata ?? body.ruleSet) === undefined) {
     throw new InvalidSchema('The field "schema" is empty. Leave it out only to change the metadata or rules of an existing subject');
   }
   return { ...body, id, ruleSet, schema: latest.schema, schemaType: latest.schemaType, references: [...latest.references] };

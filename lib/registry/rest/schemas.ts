@@ -77,7 +77,8 @@ async function getSchema(request: RegistryRequest) {
   const isFinal = (copy: Registry) => !wantsMaxId && isFoundIn(readerOf(request, copy), withId(request, copy)[0]!);
   const registry = await schemas.find(deadline, ifReadable, isFinal) ?? await request.registry();
   const versions = readable(request, registry);
-  const visible = versions.find(({ subject }) => access.maySee(subject));
+  const seen = versions.filter(({ subject }) => access.maySee(subject));
+  const visible = seen.find((one) => !one.deleted && isFoundIn(readerOf(request, registry), one)) ?? seen[0];
   const { subject, version, id: _id, ...fields } = await formattedReply(request, registry, visible ?? versions[0]!);
   const hasName = visible !== undefined && http.param("id") !== undefined;
   return { ...hasName && { subject, version }, ...fields, ...wantsMaxId && { maxId: registry.highestId(contextOf(subject)) } };

@@ -14,31 +14,72 @@ test("canonical is compact, and keeps order and numbers", () => {
   expect(parse(parse(text).normalized()).canonical).toHaveLength(text.length);
 });
 
-test("normalized() sorts keys and sets, but not data", () => {
-  const schema = {
-    required: ["b", "a"],
-    properties: { enum: { enum: [2, 1] } },
-    default: { required: [2, 1] },
-    dependencies: { a: ["c", "b"] },
-  };
-  expect(parse(schema).normalized()).toBe(
-    '{"default":{"required":[2,1]},"dependencies":{"a":["b","c"]},"properties":{"enum":{"enum":[1,2]}},"required":["a","b"]}',
-  );
+// The expected texts are those of Confluent's registry 8.3.1.
+test.each([
+  ['{"b":1,"10":2,"9":3,"b":4}', '{"b":4,"10":2,"9":3}', '{"10":2,"9":3,"b":4}'],
+  ['{"required":["b","a"],"enum":[{"y":1,"x":2}]}', null, '{"enum":[{"x":2,"y":1}],"required":["b","a"]}'],
+  ['{"a":[1e-07,1e22,1.0E-4,1.50e1,12e3,-0,-0.0,0.00000010]}', '{"a":[1E-7,1E+22,0.00010,15.0,1.2E+4,0,0.0,1.0E-7]}', null],
+  ['{"a":[NaN,Infinity,-INF]}', '{"a":["NaN","Infinity","-Infinity"]}', null],
+  [String.raw`{"a":"\u001f\/\\u001f\n"}`, String.raw`{"a":"\u001F/\\u001f\n"}`, null],
+  ["{ } // rest", "{}", null],
+])("canonical and normalized() print %s as Confluent does", (text, canonical, normalized) => {
+  expect(parse(text).canonical).toBe(canonical ?? text);
+  expect(parse(text).normalized()).toBe(normalized ?? canonical!);
+});
+
+test.each(["", "{", "{/**/}", '{"a":1,}', "[1,]", "[01]", '{"a" 1}', '"\\x"', '"a'])("parseJsonSchema() refuses the text %j", (text) => {
+  expect(() => parse(text)).toThrow(InvalidSchema);
 });
 
 test.each<[unknown, string]>([
-  ["{", "not valid JSON"],
   ["[]", "# must be a schema"],
   [{ properties: { a: { type: "text" } } }, "#/properties/a/type must be one of"],
+  [{ properties: { a: "string" } }, "#/properties/a must be a schema"],
   [{ required: true }, "#/required must be an array"],
   [{ exclusiveMinimum: true }, "must be a number"],
   [{ ...DRAFT_2020, items: [{}] }, "#/items must be a schema"],
-  [{ $ref: "#/x", x: { minLength: -1 } }, "#/x/minLength must be"],
+  [{ ...DRAFT_2020, $defs: { unused: { title: 1 } } }, "#/$defs/unused/title must be"],
+  [{ $ref: "#/x", x: { minLength: "1" } }, "#/x/minLength must be"],
+  [{ $ref: 1 }, "#/$ref must be"],
   [{ $ref: "#%" }, "not a valid URL"],
   [{ $ref: "#a" }, "anchor"],
-])("parseJsonSchema() refuses %j", (schema, message) => {
-  expect(() => parse(schema)).toThrow(InvalidSchema);
-  expect(() => parse(schema)).toThrow(message);
+  [{ $ref: "http://127.0.0.1:1/a.json" }, "never downloaded"],
+  [{ $ref: "#/__proto__" }, "does not exist"],
+  [{ anyOf: [{ type: "null" }, {}, { not: { $ref: "#" } }] }, "refers to itself"],
+])("%j has a defect, but works as a stored schema", (schema, message) => {
+  const stored = parse(schema);
+  expect(stored.defects()).toEqual([expect.stringContaining(message)]);
+  expect(parse(stored.normalized()).problemsReading(stored, NAMES)).toEqual([]);
+  expect(stored.decode(stored.encode("{}"))).toBe("{}");
+});
+
+test.each<unknown>([
+  { $schema: "urn:unknown", "connect.index": [], minLength: -1, multipleOf: -1, oneOf: [], type: [], then: 1, pattern: "a++" },
+  { $schema: "http://json-schema.org/schema#", minimum: 1, exclusiveMinimum: true },
+  { definitions: { unused: { type: "text", items: { $ref: "missing" } } } },
+  { $ref: "#/$defs/a", required: true, definitions: { a: {} } },
+  { items: { $id: "inner.json", items: [{ $ref: "#/definitions/a+b/" }, { $ref: "#old" }] }, definitions: { "a b": { id: "#old" } } },
+  { $ref: "http://json-schema.org/draft-07/schema#" },
+])("%j has no defect, because Confluent accepts it", (schema) => {
+  expect(parse(schema).defects()).toEqual([]);
+});
+
+test("a fault in a reference is no defect", () => {
+  expect(parse({ $ref: "a#/x" }, { a: { x: { type: "text" } } }).defects()).toEqual([]);
+});
+
+test("a new version can correct a broken field, but the other fields are still compared", () => {
+  for (const a of [{ type: "text" }, { $ref: "missing.json" }, "string"]) {
+    expect(problems(closed({ a: string, b: string }), closed({ a, b: integer }))).toMatchObject([{ path: "#/b" }]);
+  }
+  const extending = (a: unknown) => ({ allOf: [{ $ref: "missing.json" }], properties: { a } });
+  expect(problems(extending(string), extending(integer))).toMatchObject([{ path: "#/a" }]);
+});
+
+test("problemsReading() matches names with lookahead, and skips a pattern of another dialect", () => {
+  const patternProperties = { "^(?!x)": string, "a++": string };
+  expect(problems({ patternProperties, properties: { x: integer } }, { patternProperties, properties: { x: string } })).toHaveLength(1);
+  expect(problems({ patternProperties, properties: { a: string } }, { patternProperties })).toEqual([]);
 });
 
 test.each<[unknown, unknown, unknown, string]>([
@@ -47,7 +88,8 @@ test.each<[unknown, unknown, unknown, string]>([
   [closed({ ["__proto__"]: string }), { ["__proto__"]: "" }, { ["__proto__"]: {} }, "#/__proto__ does not match"],
   [{ required: ["constructor"] }, { constructor: 1 }, {}, "constructor"],
   [{ pattern: "^\\u0061\\p{L}$", format: "email" }, "aé", "a1", "must match the pattern"],
-  [{ pattern: "(?!a)" }, 1, "b", "without lookaround"],
+  [{ pattern: "\\Qa" }, 1, "Qa", "use the syntax of JavaScript"],
+  [{ minimum: 1, exclusiveMinimum: true }, 2, 1, "exclusiveMinimum"],
   [{ ...draft("-04"), minimum: 1, exclusiveMinimum: true, const: 9 }, 2, 1, "exclusiveMinimum"],
   [{ ...draft("-06"), const: 1, if: true, then: false }, 1, 2, "enum"],
   [{ $ref: "#a", maximum: 0, definitions: { a: { $id: "#a", ...integer } } }, 1, "", "type"],
@@ -80,7 +122,8 @@ test("references are resolved by name and by URL", () => {
 test("a dynamic reference uses the anchor of the main schema", () => {
   const tree = { $dynamicAnchor: "node", items: { $dynamicRef: "#node" } };
   expect(() => parse({ ...DRAFT_2020, $dynamicAnchor: "node", $ref: "tree", maxItems: 1 }, { tree }).encode("[[1,2]]")).toThrow("#/0");
-  expect(() => parse({ ...DRAFT_2020, $ref: "tree" }, { tree, other: tree })).toThrow("several possible targets");
+  const short = { ...tree, maxItems: 1 };
+  expect(() => parse({ ...DRAFT_2020, $ref: "short" }, { tree, short }).encode("[[1,2]]")).toThrow("#/0");
 });
 
 test.each<[string, unknown, unknown]>([

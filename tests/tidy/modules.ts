@@ -34,7 +34,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: { protocol: "headers and varints of records" },
     packages: {
       "@cfworker/json-schema": "validates JSON schemas and records",
-      "re2js": "patterns of JSON schemas",
+      "@eslint-community/regexpp": "parses the patterns of JSON schemas",
       "node:crypto": "the GUIDs of schemas",
       "node:buffer": "avsc reads and writes only Buffers",
       "avsc*": "Avro schemas and records",

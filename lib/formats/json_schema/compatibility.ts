@@ -1,11 +1,11 @@
 /**
  * Decides whether a reader's JSON schema accepts all values of a writer's. Refuses a change if the rules cannot prove that.
  * Follows Confluent's documentation of compatibility, and so has two exceptions: a new required property may be missing if it has a
- * default, and the alternatives of the reader's `oneOf` are assumed not to overlap.
+ * default, and the alternatives of the reader's `oneOf` are assumed not to overlap. A field with a broken `$ref` or `type` can be corrected.
  */
 import { deepCompareStrict } from "@cfworker/json-schema";
 import { type Incompatibility, InvalidSchema, type SchemaNames } from "../format.ts";
-import { ANYTHING, BOUNDS, Budget, cached, COUNTS, type Keywords, Node, NOTHING, shortened, type Type, TYPES } from "./node.ts";
+import { ANYTHING, BOUNDS, Budget, cached, COUNTS, type Keywords, Node, NOTHING, shortened, type Type, TYPES, UNKNOWN } from "./node.ts";
 import { Patterns } from "./patterns.ts";
 import { findMismatch } from "./validation.ts";
 
@@ -42,6 +42,10 @@ function target(node: Node): Node {
   return allOf?.length === 1 && Object.keys(node.keywords).length === 1 ? allOf[0]! : node;
 }
 
+function isUnknown({ parts }: Written): boolean {
+  return parts.includes(UNKNOWN) && parts.every(({ keywords }) => Object.keys(keywords).every((keyword) => keyword === "allOf"));
+}
+
 function typeOf(value: unknown): string {
   return value === null ? "null" : Array.isArray(value) ? "array" : Number.isInteger(value) ? "integer" : typeof value;
 }
@@ -58,7 +62,7 @@ class Comparison {
     InvalidSchema,
     "the schemas are too complex to compare: simplify them, or set the compatibility level to NONE",
   );
-  readonly #patterns = new Patterns(this.#budget);
+  readonly #patterns = new Patterns(this.#budget, "skip");
   readonly #ids = new Map<Node, number>();
   /** Comparisons that have succeeded or are in progress. A recursive schema relies on the latter. */
   readonly #assumed = new Set<string>();
@@ -96,7 +100,7 @@ class Comparison {
     if (reader.acceptsAll) return [];
     const written = this.#written(writers, path);
     const key = this.#keyOf([reader, ...written.parts]);
-    if (written.types.length === 0 || this.#assumed.has(key)) return [];
+    if (written.types.length === 0 || isUnknown(written) || this.#assumed.has(key)) return [];
     if (this.#failed.has(key)) return this.#failed.get(key)!.map((problem) => ({ ...problem, path: path + problem.path }));
     this.#budget.spend(8 + reader.weight);
     const start = this.#assumedInOrder.push(key) - 1;

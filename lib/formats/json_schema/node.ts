@@ -33,12 +33,21 @@ export class Node {
 }
 
 export const ANYTHING: Node = new Node({});
+/** Stands for the target of a `$ref` that cannot be resolved, or for a `type` that does not exist. */
+export const UNKNOWN: Node = new Node({});
 export const NOTHING: Node = new Node({ type: [] });
 
 /** Returns the subschemas that apply to the value itself, not to its members. */
 export function appliedInPlace({ keywords: k }: Node): Node[] {
   const single = [k.not, k.if, k.then, k.else].filter((node) => node !== undefined);
   return single.concat(k.allOf ?? [], k.anyOf ?? [], k.oneOf ?? [], [...k.dependentSchemas?.values() ?? []]);
+}
+
+/** Replaces a subschema that applies to the value itself with one that accepts all values. */
+export function detach({ keywords: k }: Node, child: Node): void {
+  for (const key of ["not", "if", "then", "else"] as const) if (k[key] === child) delete k[key];
+  for (const list of [k.allOf, k.anyOf, k.oneOf]) list?.forEach((member, i) => list[i] = member === child ? ANYTHING : member);
+  for (const [name, member] of k.dependentSchemas ?? []) if (member === child) k.dependentSchemas!.delete(name);
 }
 
 /** Returns the cached value of a key, and computes it on first use. */

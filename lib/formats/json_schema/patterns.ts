@@ -1,21 +1,26 @@
-/** Matches the patterns of JSON schemas with RE2, in linear time. */
-import { RE2JS, RE2JSSyntaxException } from "re2js";
-import { expandedLength } from "../../protocol/mod.ts";
+/** Reads the patterns of JSON schemas: the syntax of ECMA-262, and a few forms that generators copy from Python, Java and Go. */
+import { type AST, RegExpParser, RegExpSyntaxError, visitRegExpAST } from "@eslint-community/regexpp";
 import { type Budget, cached, type Keywords, type Node, shortened } from "./node.ts";
+import { Regex } from "./regex.ts";
 
 const PATTERN_LENGTH_MAX = 2_000;
 
-/** The patterns of one call. They are compiled on first use, so that the registry can store schemas with patterns that RE2 lacks. */
-export class Patterns {
-  readonly #compiled = new Map<string, RE2JS>();
+const FOREIGN: Readonly<Record<string, string>> = { "\\A": "(?<![^])", "\\z": "(?![^])", "\\Z": "(?![^])", "(?P<": "(?<" };
 
-  constructor(readonly budget: Budget) {}
+/** The patterns of one call. They are compiled on first use, so that the registry can store schemas with patterns of any dialect. */
+export class Patterns {
+  /** A string is the reason why the pattern cannot be read. */
+  readonly #compiled = new Map<string, Regex | string>();
+
+  /** @param unreadable whether a pattern that cannot be read is an error, or matches nothing. */
+  constructor(readonly budget: Budget, readonly unreadable: "throw" | "skip") {}
 
   test(source: string, text: string): boolean {
-    const pattern = cached(this.#compiled, source, () => this.#compile(source));
-    this.budget.spend(2 + (text.length + 1) * pattern.programSize() / 10);
-    // Unlike `test`, `find` builds no automaton, whose cost is hard to predict.
-    return pattern.matcher(text).find();
+    const regex = cached(this.#compiled, source, () => this.#compile(source));
+    if (typeof regex !== "string") return regex.test(text);
+    this.budget.spend(1);
+    if (this.unreadable === "skip") return false;
+    throw new this.budget.Failure(`the pattern "${shortened(source)}" cannot be checked: ${regex}`);
   }
 
   /** Returns the members of `properties` and `patternProperties` that apply to a property. */
@@ -26,24 +31,38 @@ export class Patterns {
     return nodes;
   }
 
-  #compile(source: string): RE2JS {
-    const unusable = (advice: string) => new this.budget.Failure(`the pattern "${shortened(source)}" cannot be checked: ${advice}`);
-    if (source.length > PATTERN_LENGTH_MAX) throw unusable(`use at most ${PATTERN_LENGTH_MAX} characters`);
-    const translated = RE2JS.translateRegExp(source);
-    // These extensions of RE2 can make the compiler very slow, and are not part of JSON Schema.
-    if (/\(\?[imsU)-]|\\Q/.test(translated.replace(/\\[^Q]/g, "x"))) throw unusable("remove \\Q and flags such as (?i)");
-    const unicodeClasses = translated.match(/\\p/gi)?.length ?? 0;
-    // Groups need instructions even if they are empty.
-    const size = expandedLength(translated.replaceAll("(", "(.."));
-    this.budget.spend(200 + 20 * translated.length + 10 * size + 2_000 * unicodeClasses);
-    try {
-      // The empty group turns off an optimization of anchored patterns, which can take a second.
-      const pattern = RE2JS.compile(`()${translated}`);
-      this.budget.spend(5 * pattern.programSize());
-      return pattern;
-    } catch (error) {
-      if (!(error instanceof RE2JSSyntaxException)) throw error;
-      throw unusable(`use the syntax of RE2, without lookaround and backreferences (${shortened(error.message)})`);
+  #compile(source: string): Regex | string {
+    if (source.length > PATTERN_LENGTH_MAX) return `use at most ${PATTERN_LENGTH_MAX} characters`;
+    // The parser needs quadratic time for named groups.
+    this.budget.spend(100 + 5 * source.length + source.split("(?").length ** 2);
+    const translated = translate(source);
+    // Only the older syntax allows forms such as `[\w-.]` and a single `{`.
+    let problem = "";
+    for (const unicode of [true, false]) {
+      try {
+        const pattern = new RegExpParser({ ecmaVersion: 2025 }).parsePattern(translated, 0, translated.length, { unicode });
+        if (!hasUnknownEscape(pattern)) return new Regex(pattern, unicode, this.budget);
+      } catch (error) {
+        if (!(error instanceof RegExpSyntaxError)) throw error;
+        problem ||= error.message.slice(error.message.lastIndexOf(": ") + 2);
+      }
     }
+    return `use the syntax of JavaScript (${problem})`;
   }
+}
+
+function translate(source: string): string {
+  // The Unicode syntax forbids needless escapes such as `\_`.
+  const translated = source.replace(/\\p([A-Z])|\\([^\dA-Za-z])|\\.|\(\?P<|\(\?P=(\w+)\)/g, (form, category, sign, name) => {
+    if (sign !== undefined && sign < "\x7f") return `\\x${sign.charCodeAt(0).toString(16).padStart(2, "0")}`;
+    return category ? `\\p{${category}}` : name ? `\\k<${name}>` : FOREIGN[form] ?? form;
+  });
+  return translated.replace(/^(\^?)\(\?([ims]+)\)([^]*)/, "(?$2:$1$3)");
+}
+
+/** The older syntax reads an escape of another dialect, such as `\Q` or `\p{Alnum}`, as plain letters. That would give wrong answers. */
+function hasUnknownEscape(pattern: AST.Pattern): boolean {
+  let found = false;
+  visitRegExpAST(pattern, { onCharacterEnter: ({ raw, value }) => found ||= /^\\[a-z]$/i.test(raw) && raw.charCodeAt(1) === value });
+  return found;
 }

@@ -20,13 +20,13 @@ export const mirrorCommand = command({
   details: `Copies topics with their settings, committed records and group offsets. Records keep their offsets, so consumers continue
 where they were. Only reads the source. After an interruption, run it again. See docs/mirror.md.`,
   connects: true,
-  json: "one line for each status: topicCount, partitionCount, recordCount, lag, failures, problems, gaps",
+  json: "one line for each status: topicCount, partitionCount, recordCount, lag, failures, problems, gaps, schemas",
   flags: {
     "from": { type: "string", value: "HOST:PORT", help: "brokers of the source; default bootstrap.servers of --from-config" },
     "from-config": { type: "string", value: "FILE", completes: "file", help: "client properties of the source, for TLS and the login" },
     "topic": { type: "list", value: "TOPIC", help: "only this topic, or those that match PREFIX*" },
     "exclude": { type: "list", value: "TOPIC", help: "not this topic, or those that match PREFIX*" },
-    "once": { type: "boolean", help: "copy to the end and exit; exit code 1 if the copy is incomplete" },
+    "once": { type: "boolean", help: "copy to the end and exit; exit code 1 if the copy is incomplete or a schema would not work" },
     "replication-factor": { type: "integer", value: "N", min: 1, max: 32767, help: "of new topics; default as in the source, if possible" },
   },
   arguments: {},
@@ -99,9 +99,14 @@ async function copyToEnd(context: Context, mirror: Mirror): Promise<void> {
           "The copy is incomplete: the source has new records or open transactions. Stop its producers, and run this again",
         );
       }
-      if (!hasGaps) return;
+      if (hasGaps) {
+        throw new CommandFailed(
+          "The copy has reached the end, but lacks the deleted offsets above. Consumers skip them, and later runs do not report them",
+        );
+      }
+      if (status.schemas.length === 0) return;
       throw new CommandFailed(
-        "The copy has reached the end, but lacks the deleted offsets above. Consumers skip them, and later runs do not report them",
+        "The copy has reached the end, but the schemas above would not work. Switch only clients that do not use them",
       );
     }
     if (!status.isCutShort) await pause(context);
@@ -114,15 +119,16 @@ function reporter({ out }: Context) {
   /** The gaps since the last status line. */
   let unlisted: readonly string[] = [];
   return async (status: MirrorStatus, hasLine: boolean): Promise<void> => {
-    const { topicCount, partitionCount, lag, failures, problems, notes } = status;
+    const { topicCount, partitionCount, lag, failures, problems, notes, schemas } = status;
     recordCount += status.recordCount;
     const gaps = [...unlisted, ...status.gaps];
     unlisted = hasLine ? [] : gaps;
-    const errors = [...status.gaps, ...failures, ...problems].filter((text) => !shown.has(text));
+    const current = [...status.gaps, ...failures, ...problems, ...schemas.map(({ message }) => message)];
+    const errors = current.filter((text) => !shown.has(text));
     for (const text of errors.slice(0, ERRORS_SHOWN_MAX)) out.error(text);
     if (errors.length > ERRORS_SHOWN_MAX) out.error(`${errors.length - ERRORS_SHOWN_MAX} more: "--json" lists all`);
     for (const text of notes) if (!shown.has(text)) out.note(visible(text));
-    shown = new Set([...hasLine ? [] : shown, ...status.gaps, ...failures, ...problems, ...notes]);
+    shown = new Set([...hasLine ? [] : shown, ...current, ...notes]);
     if (!hasLine) return;
     const parts = [
       `Lag ${problems.length > 0 ? "unknown" : lag}: ${counted(topicCount, "topic")}`,
@@ -130,9 +136,12 @@ function reporter({ out }: Context) {
       `${counted(recordCount, "record")} copied`,
       ...failures.length > 0 ? [`${counted(failures.length, "partition")} stopped`] : [],
       ...problems.length > 0 ? [counted(problems.length, "error")] : [],
+      ...schemas.length > 0 ? [`${counted(schemas.length, "schema")} would not work`] : [],
     ];
     await out.data(
-      `${out.isJson ? JSON.stringify({ topicCount, partitionCount, recordCount, lag, failures, problems, gaps }) : parts.join(", ")}\n`,
+      `${
+        out.isJson ? JSON.stringify({ topicCount, partitionCount, recordCount, lag, failures, problems, gaps, schemas }) : parts.join(", ")
+      }\n`,
     );
   };
 }

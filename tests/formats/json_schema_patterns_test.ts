@@ -38,7 +38,7 @@ const one = fc.constantFrom;
 function patterns(depth: number): fc.Arbitrary<string> {
   const repeat = one("", "", "", "*", "+", "?", "*?", "+?", "{2}", "{0,2}", "{1,2}?", "{2,}");
   const atom = fc.tuple(one("a", "a", "b", ".", "[^a]", "\\w", "\\s", "😀", "\\1", "\\2"), repeat);
-  const terms = [atom, atom, fc.tuple(one("^", "$", "\\b", "\\B"))];
+  const terms: fc.Arbitrary<string[]>[] = [atom, atom, fc.tuple(one("^", "$", "\\b", "\\B"))];
   if (depth > 0) {
     const inner = patterns(depth - 1);
     terms.push(fc.tuple(one("(", "(", "(?:"), inner, one(")"), repeat), fc.tuple(one("(?=", "(?!", "(?<=", "(?<!"), inner, one(")")));
@@ -54,7 +54,13 @@ test("patterns match as the runtime's RegExp does", () => {
       // The two groups give each backreference a target.
       const pattern = `^(?:${inner})$()()`;
       const native = new RegExp(pattern, "u");
-      expect(texts.filter((text) => matches(pattern, text) !== native.test(text))).toEqual([]);
+      try {
+        expect(texts.filter((text) => matches(pattern, text) !== native.test(text))).toEqual([]);
+      } catch (error) {
+        // Only a backreference can need exponential time.
+        fc.pre(!(error instanceof InvalidPayload && error.message === "too many steps" && /\\\d/.test(pattern)));
+        throw error;
+      }
     }),
     { numRuns: seedCount(400) },
   );

@@ -161,6 +161,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       config: "which settings delete records",
       io: "the files of backups, deadlines",
       protocol: "record batches and messages",
+      registry: "finds the mirrored schemas that would not work",
     },
   },
   // ── entry points ──

@@ -125,7 +125,7 @@ async function differingKeys(copy: Log, original: Log, isChosen: (hash: number) 
 /** Returns a hash of 53 bits. */
 const hashOf = (key: Uint8Array): number => crc32c(key) * 2 ** 21 + (murmur2(key) >>> 11);
 
-async function* recordsOf(log: Log, from: number, end: number): AsyncIterable<DecodedRecord> {
+export async function* recordsOf(log: Log, from: number, end: number): AsyncIterable<DecodedRecord> {
   if (from >= Math.min(end, log.endOffset)) return;
   for await (const chunk of log.chunksFrom(from)) {
     for (let at = 0, size; (size = wholeBatchAt(chunk, at)) > 0; at += size) {

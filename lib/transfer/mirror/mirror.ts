@@ -2,6 +2,7 @@
 import type { Cluster } from "../../client/mod.ts";
 import type { Io } from "../../io/mod.ts";
 import { SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import type { SchemaProblem } from "../../registry/review/mod.ts";
 import { checkImports } from "../copy/access.ts";
 import { activeGroups, commitOffsets, compareOffsets, readGroups, withinRecords } from "../copy/groups.ts";
 import { Notes, openSession, type Session, withNames } from "../copy/session.ts";
@@ -10,6 +11,7 @@ import { Work } from "../copy/work.ts";
 import { checkKeys, locate } from "./positions.ts";
 import { copyRecords } from "./records.ts";
 import { attempt, attemptEach, type Copy, type MirroredTopic, type Round, stop } from "./round.ts";
+import { noteMissingRegistry, SchemaReport } from "./schemas.ts";
 import { alignTopics, createMissing, readSettings } from "./topics.ts";
 
 export interface MirrorOptions {
@@ -39,6 +41,8 @@ export interface MirrorStatus {
   readonly problems: readonly string[];
   /** One sentence for each range of offsets that the source has deleted before it was copied. Only the round that skips it can see it. */
   readonly gaps: readonly string[];
+  /** The schemas and settings of the registry that would not work in the target, as of the last full round. */
+  readonly schemas: readonly SchemaProblem[];
   readonly notes: readonly string[];
 }
 
@@ -70,6 +74,7 @@ export class Mirror {
   readonly #options: MirrorOptions;
   /** The copied topics that the target has, including those that the source has deleted. */
   readonly #known = new Map<string, MirroredTopic>();
+  readonly #schemas = new SchemaReport();
   #topics: readonly MirroredTopic[] = [];
 
   constructor(io: Io, source: Cluster, target: Cluster, options: MirrorOptions) {
@@ -98,7 +103,7 @@ export class Mirror {
     }
   }
 
-  /** Copies new records for about `budgetMs`. @param isFull whether to copy topics, settings and group offsets too. */
+  /** Copies new records for about `budgetMs`. @param isFull whether to copy topics, settings and group offsets too, and to check schemas. */
   async round(isFull: boolean, budgetMs: number): Promise<MirrorStatus> {
     const round = this.#newRound();
     let [isCaughtUp, isCutShort, hasBlockedGroups] = [false, false, false];
@@ -114,7 +119,9 @@ export class Mirror {
       await copyRecords(round, ready, until);
       isCutShort = this.#io.clock.mono() >= until && round.recordCount > 0;
       await checkKeys(round, this.#topics, new Set(ready));
-      if (isFull) hasBlockedGroups = await this.#copyOffsets(round);
+      if (!isFull) return;
+      await attempt(round, () => this.#schemas.update(round, this.#topics.find(({ source }) => source.name === SCHEMAS_TOPIC)));
+      hasBlockedGroups = await this.#copyOffsets(round);
     });
     const copies = this.#topics.flatMap(({ copies }) => copies);
     return {
@@ -128,6 +135,7 @@ export class Mirror {
       failures: copies.flatMap(({ failure }) => failure ?? []),
       problems: [...round.problems],
       gaps: round.gaps,
+      schemas: this.#schemas.problems,
       notes: round.notes.sentences,
     };
   }
@@ -142,10 +150,12 @@ export class Mirror {
 
   async #findTopics(round: Round): Promise<void> {
     const { topics, excluded, replicationFactor } = this.#options;
-    const wanted = (await round.source.admin.listTopics()).filter(({ name }) =>
+    const listed = await round.source.admin.listTopics();
+    const wanted = listed.filter(({ name }) =>
       (topics.length === 0 || topics.some((one) => matches(one, name))) && !excluded.some((one) => matches(one, name))
     );
     const names = new Set(wanted.map(({ name }) => name));
+    noteMissingRegistry(round, listed, names);
     const settings = await readSettings(round, round.source, [...names]);
     const targets = await createMissing(round, wanted, settings, replicationFactor);
     for (const [name, { target }] of this.#known) {

@@ -2,14 +2,16 @@
  * Finds the schemas and settings in a copy of `_schemas` that would not work in Barnabas. `barnabas mirror` reports them. Reads the records
  * as a node does, and keeps no more of them in memory.
  */
-import { fingerprintOf, loadFormat, sourceOf } from "../../formats/mod.ts";
+import { loadFormat, sourceOf } from "../../formats/mod.ts";
 import { type Io, nextTurn } from "../../io/mod.ts";
 import type { DecodedRecord } from "../../protocol/mod.ts";
 import {
   decodeRegistryRecord,
+  fingerprintOf,
   PARTS,
   Registry,
   type RegistryRecord,
+  reservationIn,
   type SchemaVersion,
   storedName,
   unsupportedFeatureOf,
@@ -86,6 +88,8 @@ export class SchemaReview {
 
   #replay(registry: Registry, stored: DecodedRecord): void {
     const record = decoded(stored);
+    const reservation = record instanceof Error && reservationIn(stored.key, stored.value);
+    if (reservation) registry.replay(reservation);
     const isStored = !(record instanceof Error) && (record === null || registry.replay(record));
     const reason = isStored
       ? unsupportedFeatureOf(stored.key, stored.value)
@@ -155,9 +159,9 @@ const unnamed = (message: string): SchemaProblem => ({ subject: null, version: n
 /** The copy keeps a long original from staying in memory. */
 const cut = (text: string): string => text.length > TEXT_LENGTH_MAX ? `${[...text.slice(0, TEXT_LENGTH_MAX)].join("")}…` : text;
 
-function decoded({ key, value }: DecodedRecord): RegistryRecord | Error | null {
+function decoded({ key, value, timestamp }: DecodedRecord): RegistryRecord | Error | null {
   try {
-    return decodeRegistryRecord(key, value);
+    return decodeRegistryRecord(key, value, Number(timestamp));
   } catch (error) {
     return error as Error;
   }

@@ -1,12 +1,12 @@
 /** Tells the user which parts of the source's schema registry would not work in the target (decision 66). */
 import type { TopicView } from "../../client/mod.ts";
 import { memoryShare } from "../../io/mod.ts";
-import { SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import { CorruptRecords, DecompressionLimitExceeded, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import { type SchemaProblem, SchemaReview } from "../../registry/review/mod.ts";
 import { recordsOf } from "../copy/continuation.ts";
 import { logOf } from "../copy/export.ts";
 import type { Session } from "../copy/session.ts";
-import { valueOf } from "../copy/types.ts";
+import { TransferFailed, valueOf } from "../copy/types.ts";
 import type { MirroredTopic, Round } from "./round.ts";
 
 const MIB = 2 ** 20;
@@ -21,7 +21,7 @@ export class SchemaReport {
   /** Read only once, because each refused request is a line in the audit log of the target. */
   #limitBytes: number | null = null;
 
-  /** @throws {KafkaError} */
+  /** @throws {KafkaError} @throws {TransferFailed} */
   async update({ target, notes }: Round, topic: MirroredTopic | undefined): Promise<void> {
     const copy = topic?.copies[0];
     if (topic === undefined) [this.#review, this.problems] = [null, []];
@@ -33,7 +33,10 @@ export class SchemaReport {
     if (this.#review === null || this.#topicId !== topicId) this.#review = new SchemaReview(target.io, memoryShare("registry", limitBytes));
     this.#topicId = topicId;
     const log = logOf(target.requests, { ...copy, topicId }, targetStart, position);
-    this.problems = await this.#review.update((from) => recordsOf(log, Math.max(from, targetStart), position));
+    this.problems = await this.#review.update((from) => recordsOf(log, Math.max(from, targetStart), position)).catch((error) => {
+      const isUnreadable = error instanceof CorruptRecords || error instanceof DecompressionLimitExceeded;
+      throw isUnreadable ? new TransferFailed(`Cannot check the schemas in "${SCHEMAS_TOPIC}": ${error.message}`) : error;
+    });
     const steps = Math.ceil(this.#review.neededShareBytes() / memoryShare("registry", MEMORY_STEP_BYTES));
     const neededBytes = steps * MEMORY_STEP_BYTES;
     if (steps > 1 && (limitBytes === Infinity || limitBytes < neededBytes)) {

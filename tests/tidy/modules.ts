@@ -34,7 +34,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: { protocol: "headers and varints of records" },
     packages: {
       "@cfworker/json-schema": "validates JSON schemas and records",
-      "re2js": "patterns of JSON schemas",
+      "@eslint-community/regexpp": "parses the patterns of JSON schemas",
       "node:crypto": "the GUIDs of schemas",
       "node:buffer": "bytes of records as numbers and text",
       "lossless-json": "JSON with 64-bit numbers",
@@ -161,6 +161,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       config: "which settings delete records",
       io: "the files of backups, deadlines",
       protocol: "record batches and messages",
+      registry: "finds the mirrored schemas that would not work",
     },
   },
   // ── entry points ──

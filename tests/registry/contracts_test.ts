@@ -64,6 +64,16 @@ test("version -1 makes an earlier schema the latest one, and only once", async (
   expect(await started.rest("POST /subjects/a", record([]))).toMatchObject({ version: 6 });
 });
 
+test("the property confluent:version selects a version, and below 1 it asks for the latest one", async () => {
+  await using started = await startRegistry();
+  const register = (body: object) => started.rest("POST /subjects/a/versions", body);
+  const numbered = (version: string) => ({ ...A, ...properties({ "confluent:version": version }) });
+  for (const body of [A, { ...A, version: 2 }]) await register(body);
+  for (const version of [1, 2]) expect(await started.rest("POST /subjects/a", numbered(`${version}`))).toMatchObject({ version });
+  await register(B);
+  expect(await register(numbered("-1"))).toMatchObject({ ...numbered("4"), version: 4 });
+});
+
 test("a registration can change only metadata or rules, and a lookup tells the versions apart", async () => {
   await using started = await startRegistry();
   const { rest } = started;

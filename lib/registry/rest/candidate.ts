@@ -67,23 +67,25 @@ export class Candidate {
     const { id, version } = this.body;
     const { defaultMetadata, defaultRuleSet, overrideMetadata, overrideRuleSet } = this.#registry.config(this.schema.subject);
     const all = this.#registry.versions(this.schema.subject);
-    const numbered = version === -1 ? all.slice(-1) : all.filter((one) => (version ?? one.version) === one.version);
+    const wantsLatest = version === -1 || Number(versionPropertyOf(this.body)) <= 0;
+    const numbered = wantsLatest ? all.slice(-1) : all.filter((one) => (version ?? one.version) === one.version);
     const versions = numbered.filter((one) => (id ?? one.id) === one.id);
     // A version from before such a setting may lack what the setting adds.
     const hasAdditions = (defaultMetadata ?? defaultRuleSet ?? overrideMetadata ?? overrideRuleSet) !== undefined;
     return hasAdditions ? this.#find(versions, [this.schema]) : this.lookUp(versions);
   }
 
-  /** Tries one contract after the other. Prefers an identical version to one in another layout, and a newer one to an older one. */
+  /** Tries one contract after the other. Prefers an identical version, then the one that the metadata names, or else the newest. */
   async #find(versions: readonly SchemaVersion[], contracts: readonly DataContract[]): Promise<SchemaVersion | undefined> {
     const { deadline, services: { schemaParser } } = this.#request;
     // With a higher number in its metadata, a client asks for a new version.
     const oldest = Number(versionPropertyOf(this.body)) || 0;
+    const similar = oldest > 0 ? versions.filter((one) => one.version >= oldest) : versions.toReversed();
     for (const { metadata, ruleSet } of contracts) {
       const fingerprint = await schemaParser.step(deadline, () => fingerprintOf({ ...this.schema, metadata, ruleSet }));
       const identical = versions.findLast((one) => one.fingerprint === fingerprint);
       if (identical !== undefined) return identical;
-      for (const version of versions.filter((one) => one.version >= oldest).reverse()) {
+      for (const version of similar) {
         const isEqual = await this.#hasSameText(version) &&
           await schemaParser.step(deadline, () => isSameContract({ metadata, ruleSet }, version));
         if (isEqual) return version;

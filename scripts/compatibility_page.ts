@@ -103,6 +103,18 @@ ${loginRows.join("\n")}
 Debian's kcat can send only unsigned tokens, which Barnabas refuses. \`kafka-configs\` and \`kafka-acls\` manage the users, quotas and ACLs of these
 tests. The Java client also logs in again on open connections (KIP-368), and is throttled by a quota.
 
+## Schema registry
+
+confluent-kafka for Python, \`@confluentinc/schemaregistry\`, \`@kafkajs/confluent-schema-registry\` and franz-go read each other's records
+(\`bun tests/compat/run.ts registry\`). The tests also run the integration tests that come in the packages of these clients:
+
+| client | result |
+|---|---|
+| \`@confluentinc/schemaregistry\` 1.10.1 | 21 of 23 pass. The other two expect replies with fewer fields, and also fail with Confluent Schema Registry 8.3.1 |
+| confluent-kafka-go 2.15.0 | \`TestClient\` passes (only in \`.ci/run --long\`) |
+
+[The registry's page](schemas.md#differences-from-confluents-registry) lists the differences from Confluent's registry.
+
 ## APIs and versions
 
 The broker supports the same versions of the APIs below as Apache Kafka 4.4.0. Its ApiVersions response lists exactly these APIs. A number in the

@@ -7,24 +7,22 @@
  * - `descriptors` (only Go) compiles the Protobuf files, because Confluent's serializers need compiled types.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { cp, mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { loadFormat, type SchemaId, splitSchemaId, withSchemaId } from "../../../lib/formats/mod.ts";
 import { Consumer, Producer } from "../../../mod.ts";
 import { ID, NOTE, OPTIONAL_NOTE, restClient } from "../../registry/support.ts";
-import { launch } from "../support/broker.ts";
 import { goProgram, node, nodePackage, python } from "../support/install.ts";
 import { mustRun } from "../support/process.ts";
 import { type Client, CLIENTS, type Order, PROTO_FILES, RECORDS } from "./records.ts";
+import { startRegistry } from "./start.ts";
 
 type Library = Exclude<Client, "barnabas">;
 const LIBRARIES = CLIENTS.filter((client) => client !== "barnabas");
 const topic = "orders";
 const TIMEOUT_MS = 120_000;
 
-let directory: string;
-let broker: Awaited<ReturnType<typeof launch>>;
+let broker: Awaited<ReturnType<typeof startRegistry>>;
 let rest: ReturnType<typeof restClient>;
 let programs: Record<Library, readonly string[]>;
 let descriptors: unknown;
@@ -37,7 +35,6 @@ async function call(library: Library, command: string, input: object) {
 const recordsOf = (client: Client) => RECORDS.filter(({ writer }) => writer === client);
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "barnabas-compat-"));
   const [node22, packages] = [await node("node22"), await nodePackage("registry")];
   for (const file of ["commands.mjs", "confluent.mjs", "kafkajs.mjs"]) await cp(join(import.meta.dir, file), join(packages, file));
   programs = {
@@ -46,17 +43,14 @@ beforeAll(async () => {
     kafkajs: [node22, join(packages, "kafkajs.mjs")],
     franz_go: [await goProgram("registry")],
   };
-  broker = await launch(directory, ["--schema-registry-listen", "127.0.0.1:0"]);
+  broker = await startRegistry();
   rest = restClient(broker.registry);
   descriptors = await call("franz_go", "descriptors", { files: PROTO_FILES });
   await writeWithBarnabas();
   await Promise.all(LIBRARIES.map((library) => call(library, "write", { records: recordsOf(library) })));
 }, 600_000);
 
-afterAll(async () => {
-  await broker?.stop();
-  await rm(directory, { recursive: true, force: true });
-}, TIMEOUT_MS);
+afterAll(() => broker?.[Symbol.asyncDispose](), TIMEOUT_MS);
 
 async function parsed(id: SchemaId) {
   const found = await rest(`GET /schemas/${typeof id === "number" ? "ids" : "guids"}/${id}`);

@@ -215,12 +215,23 @@ export async function franzGo(): Promise<string> {
   if (!(await have("go"))) throw new Error("go is not installed");
   const path = join(await folder("franz-go"), FRANZ_GO_VERSION);
   if (!existsSync(path)) {
-    const info = await mustRun(["go", "mod", "download", "-json", `github.com/twmb/franz-go@${FRANZ_GO_VERSION}`], {
-      cwd: cache,
-      timeoutMs: 180_000,
-    });
-    await cp((JSON.parse(info.stdout) as { Dir: string }).Dir, path, { recursive: true });
+    await cp(await goModule(`github.com/twmb/franz-go@${FRANZ_GO_VERSION}`), path, { recursive: true });
     await mustRun(["chmod", "-R", "u+w", path]);
   }
   return path;
+}
+
+/** Compiles the tests of confluent-kafka-go's registry client. Returns the program, and the folder of their source. */
+export async function confluentGoTests(): Promise<{ readonly program: string; readonly source: string }> {
+  const program = join(await folder("confluent-kafka-go"), "schemaregistry.test");
+  const source = join(await goModule("github.com/confluentinc/confluent-kafka-go/v2@v2.15.0"), "schemaregistry");
+  const env = { ...GO_BUILD.env, CGO_ENABLED: "1" };
+  await mustRun(["go", "test", "-c", "-vet=off", ...GO_BUILD.flags, "-o", program], { cwd: source, env, timeoutMs: 600_000 });
+  return { program, source };
+}
+
+/** Downloads a version of a Go module. Returns its read-only folder. */
+async function goModule(name: string): Promise<string> {
+  const { stdout } = await mustRun(["go", "mod", "download", "-json", name], { cwd: cache, timeoutMs: 180_000 });
+  return (JSON.parse(stdout) as { Dir: string }).Dir;
 }

@@ -1,0 +1,24 @@
+/**
+ * Runs `TestClient` of confluent-kafka-go's package `schemaregistry`, unchanged, against the registry. Its other tests use a mock, or need
+ * associations. Only `.ci/run --long` runs this file, because the module has 160 MB and takes long to compile.
+ */
+import { expect, test } from "bun:test";
+import { mkdir, symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { restClient } from "../../registry/support.ts";
+import { confluentGoTests } from "../support/install.ts";
+import { mustRun } from "../support/process.ts";
+import { startRegistry } from "./start.ts";
+
+test.skipIf(!Bun.which("go") || !Bun.which("cc"))("confluent-kafka-go passes its own test (needs go and cc)", async () => {
+  const { program, source } = await confluentGoTests();
+  await using broker = await startRegistry();
+  const cwd = join(broker.directory, "schemaregistry");
+  await mkdir(cwd);
+  await symlink(join(source, "test"), join(cwd, "test"));
+  await Bun.write(join(broker.directory, "kafka/testconf.json"), JSON.stringify({ SchemaRegistryURL: broker.registry }));
+  const { stdout } = await mustRun([program, "-test.v", "-test.run=^TestClient$"], { cwd });
+  expect(stdout).toContain("--- PASS: TestClient");
+  // Without its settings, the test would pass with a mock.
+  expect(await restClient(broker.registry)("GET /config")).toMatchObject({ compatibilityLevel: "NONE" });
+}, 900_000);

@@ -11,6 +11,7 @@ const rule = (name: string, others = {}) => ({ name, type: "CEL", ...others });
 test.each([
   ["cecc02e2-232b-87f1-1b0c-aa0e70dbb74d", { metadata: {} }],
   ["8e0562da-2332-4679-d6fe-700f88a350ad", properties({ a: "b" })],
+  ["06b372c8-1d07-b351-0b5c-99494fc7b1d3", properties({ a: "\ud800" })],
   ["b08f4373-3c0d-9c88-d2dd-9b929d7bbcb4", {
     metadata: { properties: { owner: "größe", 10: "x", 9: "y" }, tags: { b: ["PII", "A"], a: [] }, sensitive: ["z", "owner"] },
   }],

@@ -4,6 +4,7 @@ import {
   contractOfNewVersion,
   type DataContract,
   fingerprintOf,
+  hashOf,
   isSameContract,
   referencedName,
   type Registry,
@@ -13,7 +14,7 @@ import {
   versionPropertyOf,
   versionsToCompare,
 } from "../state/mod.ts";
-import { hashOf, sourceIn, type TextForm, textOf } from "../topic/schema_parser.ts";
+import { sourceIn, type TextForm, textOf } from "../topic/schema_parser.ts";
 import { type SchemaBody, schemaBody } from "./bodies.ts";
 import type { RegistryRequest } from "./request.ts";
 

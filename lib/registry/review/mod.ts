@@ -7,7 +7,7 @@ import { type Io, nextTurn } from "../../io/mod.ts";
 import type { DecodedRecord } from "../../protocol/mod.ts";
 import {
   decodeRegistryRecord,
-  fingerprintOf,
+  hashOf,
   PARTS,
   Registry,
   type RegistryRecord,
@@ -152,7 +152,6 @@ export class SchemaReview {
 }
 
 const versionsIn = (registry: Registry) => registry.subjects().flatMap((subject) => registry.versions(subject, true));
-const hashOf = (schema: string): string => fingerprintOf({ schemaType: "AVRO", schema, references: [] });
 const textOf = (bytes: Uint8Array | null): string => new TextDecoder().decode(bytes ?? undefined);
 const unnamed = (message: string): SchemaProblem => ({ subject: null, version: null, id: null, message });
 

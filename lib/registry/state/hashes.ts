@@ -5,9 +5,12 @@ import { sortedEntries, sortedJson } from "./json.ts";
 
 const PRESENT = Uint8Array.of(1);
 
+/** Hashes any JSON value. JSON keeps texts apart that UTF-8 would not, such as two halves of surrogate pairs. */
+export const hashOf = (value: unknown): string => digestOf("sha256", [sortedJson(value)]).toString("base64");
+
 /** Returns a hash that is equal only for equal schemas. A GUID is not enough: it omits the type, and joins its parts without separators. */
 export function fingerprintOf({ schemaType, schema, references, metadata, ruleSet }: Schema & DataContract): string {
-  return digestOf("sha256", [sortedJson([schemaType, references, metadata, ruleSet, schema])]).toString("base64");
+  return hashOf([schemaType, references, metadata, ruleSet, schema]);
 }
 
 /** Returns the GUID that Confluent's registry computes. It does not store GUIDs, so every byte of this input must stay as it is. */
@@ -18,7 +21,8 @@ export function guidOf({ schema, references, metadata, ruleSet }: Schema & DataC
     ...metadata === undefined ? [] : [PRESENT, ...metadataParts(metadata)],
     ...ruleSet === undefined ? [] : [PRESENT, ...rulesOf(ruleSet).flatMap(ruleParts), ruleSet.enableAt],
   ];
-  return guidText(digestOf("md5", parts));
+  // Java encodes half of a surrogate pair as a question mark.
+  return guidText(digestOf("md5", parts.map((part) => typeof part === "string" ? part.replace(/\p{Surrogate}/gu, "?") : part)));
 }
 
 /** Returns the GUID of a schema if another schema has the result of `guidOf`. */

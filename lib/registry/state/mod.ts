@@ -3,7 +3,7 @@ export * from "./data_contract.ts";
 export * from "./decide.ts";
 export * from "./errors.ts";
 export { foreignRecordCheck } from "./foreign_records.ts";
-export { fingerprintOf } from "./hashes.ts";
+export { fingerprintOf, hashOf } from "./hashes.ts";
 export { sortedJson } from "./json.ts";
 export * from "./lookup.ts";
 export * from "./records.ts";

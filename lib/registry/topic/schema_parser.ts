@@ -4,7 +4,7 @@
  */
 import { type Deadline, type Io, MemoryPool, nextTurn } from "../../io/mod.ts";
 import { InvalidSchema, loadFormat, type ParsedSchema, type ParseSchema, type SchemaSource, sourceOf } from "../../formats/mod.ts";
-import { fingerprintOf, PARTS, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
+import { hashOf, PARTS, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
 import { busy, SerialQueue } from "./serial_queue.ts";
 
 /** Measured memory of parsed schemas: for each character, and once. A Protobuf schema can import the standard files. */
@@ -153,8 +153,6 @@ export class SchemaParser {
     return this.cached(version)!;
   }
 }
-
-export const hashOf = (schema: string): string => fingerprintOf({ schemaType: "AVRO", schema, references: [] });
 
 /** @throws {InvalidSchema} */
 export const sourceIn = (registry: Registry, schema: SubjectSchema): SchemaSource =>

@@ -75,6 +75,7 @@ message Legacy {
   required uint64 id = 1 [default = 18446744073709551615];
   optional bytes raw = 2 [default = "\\377\\000\\""];
   optional Kind kind = 3 [default = B];
+
   repeated group Part = 16 {
     optional int32 size = 1 [default = 0x10];
   }
@@ -132,6 +133,11 @@ export const GROWING: Record<string, (n: number) => () => unknown> = {
   },
   "chained imports": (n) =>
     loading('import "0";', Object.fromEntries(Array.from({ length: n + 1 }, (_, i) => [i, i < n ? `import public "${i + 1}";` : ";"]))),
+  "defects": (n) => loading(`${P3} message A { ${times(n, (i) => `Unknown f${i}=1 [deprecated=1.5];`)} }`),
+  "duplicate messages": (n) => loading("message A {}".repeat(n)),
+  "option names": (n) => loading(`option ${"a.(b).".repeat(n)}c = 1;`),
+  "nested maps": (n) => loading(`message A { ${"map<bool,".repeat(n)}A${">".repeat(n)} a = 1; }`),
+  "numbers in options": (n) => () => parse(`option (o) = [${"1.0005e-30,".repeat(n)}];`).normalized(),
   "escapes": (n) => loading(`option java_package = "${"\\377".repeat(3 * n)}";`),
   "options": (n) =>
     loading(`${P3} import "confluent/meta.proto"; message A { ${times(n, (i) => `A f${i}=${i} [(confluent.field_meta).doc=""];`)} }`),
@@ -146,6 +152,7 @@ export const GROWING: Record<string, (n: number) => () => unknown> = {
     ),
   "wide messages": (n) => decoding(repeated(n, "0a00")),
   "small messages": (n) => decoding(repeated(n, "4200")),
+  "unexpected groups": (n) => decoding(repeated(n, "4344")),
   "wide map values": (n) => decoding(repeated(n, "3200")),
   "wide messages in a split Any": (n) =>
     decoding(Buffer.concat([delimited(4, delimited(1, Buffer.from("/A"))), delimited(4, delimited(2, repeated(n, "0a00")))])),

@@ -1,27 +1,42 @@
-/** Turns a FileDescriptorProto, which some serializers register in base64, into a syntax tree. */
+/**
+ * Turns a FileDescriptorProto, which some serializers register in base64, into a syntax tree. It loses the same details as Confluent's
+ * registry, because a lookup must find the text that this registry stored for the same descriptor.
+ */
 
-import { createRegistry, type DescMessage, fromBinary, type Message, type Registry, toBinary } from "@bufbuild/protobuf";
-import { protoCamelCase } from "@bufbuild/protobuf/reflect";
+import { createRegistry, fromBinary, type Message } from "@bufbuild/protobuf";
 import { toText } from "@bufbuild/protobuf/txtpb";
-import { base64Decode } from "@bufbuild/protobuf/wire";
+import { base64Decode, BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import * as wkt from "@bufbuild/protobuf/wkt";
 import { InvalidSchema } from "../format.ts";
 import { explained, type Spend } from "./limits.ts";
-import { IDENTIFIER, Parser } from "./parse.ts";
+import { Parser } from "./parse.ts";
 import { RecordCost } from "./record_cost.ts";
-import { canonicalString, quote } from "./strings.ts";
-import { type Block, type Field, FIELD_NUMBER_MAX, isBraces, newBlock, type Option, type ProtoFile, type Value } from "./tree.ts";
+import { defaultLiteral, escapedBytes, quote, WORD } from "./strings.ts";
+import { type Block, type Field, isBraces, newBlock, type Option, type ProtoFile } from "./tree.ts";
 
 const { FieldDescriptorProto_Label: Label, FieldDescriptorProto_Type: Type } = wkt;
 const DESCRIPTOR_TYPES = createRegistry(wkt.file_google_protobuf_descriptor);
 const INVALID = "the schema is neither .proto text nor a valid FileDescriptorProto in base64";
 
+/** The options and parts of options that stay in the text, in their order. */
+const KEPT = `ctype packed jstype java_package java_outer_classname java_multiple_files java_generate_equals_and_hash java_string_check_utf8
+  optimize_for go_package cc_generic_services java_generic_services py_generic_services no_standard_descriptor_accessor allow_alias deprecated
+  cc_enable_arenas objc_class_prefix csharp_namespace swift_prefix php_class_prefix php_namespace php_metadata_namespace ruby_package map_entry
+  idempotency_level debug_redact retention targets edition_defaults edition value declaration number full_name type reserved repeated features
+  field_presence enum_type repeated_field_encoding utf8_validation message_encoding json_format feature_support edition_introduced
+  edition_deprecated deprecation_warning edition_removed verification`.split(/\s+/);
+
+/** Returns the syntax tree of .proto text or of a descriptor. */
+export function readTree(text: string, spend: Spend): ProtoFile {
+  return isDescriptor(text) ? new TreeBuilder(readDescriptor(text, spend), spend).file : new Parser(text, spend).file();
+}
+
 /** Every statement of .proto text has a character that base64 lacks. */
-export function isDescriptor(text: string): boolean {
+function isDescriptor(text: string): boolean {
   return text.trim() !== "" && !/[^A-Za-z\d+/=\r\n]/.test(text.trim());
 }
 
-export function readDescriptor(text: string, spend: Spend): wkt.FileDescriptorProto {
+function readDescriptor(text: string, spend: Spend): wkt.FileDescriptorProto {
   return explained(InvalidSchema, INVALID, () => {
     spend(2 * text.length);
     const bytes = base64Decode(text);
@@ -30,25 +45,22 @@ export function readDescriptor(text: string, spend: Spend): wkt.FileDescriptorPr
   });
 }
 
-export class TreeBuilder {
+class TreeBuilder {
   readonly file: ProtoFile;
-  hasCustomOptions = false;
   readonly #proto3: boolean;
-  readonly #registry: Registry;
   readonly #spend: Spend;
 
-  /** @param registry the declarations of custom options. */
-  constructor(proto: wkt.FileDescriptorProto, registry: Registry, spend: Spend) {
-    [this.#proto3, this.#registry, this.#spend] = [proto.syntax === "proto3", registry, spend];
-    if (!["", "proto2", "proto3"].includes(proto.syntax)) throw new InvalidSchema("editions are not supported: use proto2 or proto3");
+  constructor(proto: wkt.FileDescriptorProto, spend: Spend) {
+    [this.#proto3, this.#spend] = [proto.syntax === "proto3", spend];
+    if (!["", "proto2", "proto3", "editions"].includes(proto.syntax)) throw new InvalidSchema(`${INVALID}: its syntax is unknown`);
     const [open, weak] = [new Set(proto.publicDependency), new Set(proto.weakDependency)];
     const body = explained(InvalidSchema, INVALID, () => {
       const block = this.#scope(newBlock("file", ""), proto, proto.messageType);
       return { ...block, blocks: [...block.blocks, ...proto.service.map((service) => this.#service(service))] };
     });
     this.file = {
-      syntax: this.#proto3 ? "proto3" : "",
-      package: dotted(proto.package),
+      syntax: proto.syntax === "editions" ? "" : proto.syntax,
+      package: proto.package && word(proto.package),
       imports: proto.dependency.map((path, index) => ({ path, modifier: open.has(index) ? "public" : weak.has(index) ? "weak" : "" })),
       body,
     };
@@ -56,28 +68,23 @@ export class TreeBuilder {
 
   /** Fills the block of a file or message. Map entries stay declared messages, so that all messages keep their indexes. */
   #scope(block: Block, proto: wkt.FileDescriptorProto | wkt.DescriptorProto, nested: wkt.DescriptorProto[]): Block {
-    const messages = new Map(nested.map((message) => [message.name, this.#message(message)]));
-    if (messages.size < nested.length) throw new Error("two messages have the same name");
+    const messages = nested.map((message) => this.#message(message));
     const { field: fields = [], oneofDecl = [] } = "field" in proto ? proto : {};
     const oneofs = oneofDecl.map((oneof) => newBlock("oneof", word(oneof.name), { options: this.#options(oneof) }));
     for (const field of fields) {
       const owner = Object.hasOwn(field, "oneofIndex") && !field.proto3Optional ? oneofs[field.oneofIndex] : block;
       if (!owner) throw new Error(`the oneof of ${field.name} is missing`);
-      owner.fields.push(this.#field(field, owner, messages));
+      owner.fields.push(this.#field(field, owner));
     }
-    const extended = new Map(proto.extension.map(({ extendee }) => [extendee, newBlock("extend", dotted(extendee))]));
-    for (const field of proto.extension) extended.get(field.extendee)!.fields.push(this.#field(field, block, messages));
-    [...messages.values()].forEach(({ name, options }, index) => {
-      if (name === nested[index]!.name || options.some(({ path }) => path[0] === "map_entry")) return;
-      throw new InvalidSchema(`the message ${name} follows a group, so its index would change: declare it before all groups`);
-    });
+    const extended = new Map(proto.extension.map(({ extendee }) => [extendee, newBlock("extend", word(extendee))]));
+    for (const field of proto.extension) extended.get(field.extendee)!.fields.push(this.#field(field, block));
     const enums = proto.enumType.map((item) => this.#enum(item));
-    const blocks = [...oneofs.filter((oneof) => oneof.fields.length > 0), ...extended.values(), ...messages.values(), ...enums];
+    const blocks = [...oneofs.filter((oneof) => oneof.fields.length > 0), ...extended.values(), ...messages, ...enums];
     return { ...block, options: this.#options(proto), blocks };
   }
 
   #message(proto: wkt.DescriptorProto): Block {
-    const range = ({ start, end }: { start: number; end: number }) => ({ start, end: Math.min(end - 1, FIELD_NUMBER_MAX) });
+    const range = ({ start, end }: { start: number; end: number }) => ({ start, end: end - 1 });
     const block = newBlock("message", word(proto.name), {
       reserved: [...proto.reservedRange.map(range), ...proto.reservedName.map(quote)].map((item) => [item]),
       extensions: proto.extensionRange.map((item) => ({ ranges: [range(item)], options: this.#options(item) })),
@@ -85,25 +92,19 @@ export class TreeBuilder {
     return this.#scope(block, proto, proto.nestedType);
   }
 
-  /** Removes the type of a group from `messages`. */
-  #field(proto: wkt.FieldDescriptorProto, owner: Block, messages: Map<string, Block>): Field {
+  /** A group becomes a field with a message type. */
+  #field(proto: wkt.FieldDescriptorProto, owner: Block): Field {
     const { name, number, type, typeName, jsonName, defaultValue: value } = proto;
     const options = this.#options(proto);
-    if (Object.hasOwn(proto, "defaultValue")) {
+    if (Object.hasOwn(proto, "defaultValue") && !this.#proto3) {
       this.#spend(4 * value.length);
-      const literal = type === Type.BYTES
-        ? canonicalString(`"${value}"`)
-        : type === Type.STRING || /[^\w.+-]/.test(value)
-        ? quote(value)
-        : value;
-      options.push({ path: ["default"], value: literal });
+      const literal = type === Type.BYTES ? `"${escapedBytes(`"${value}"`)}"` : quote(value);
+      options.push({ path: ["default"], value: defaultLiteral(type === Type.STRING, literal) });
     }
-    if (jsonName !== "" && jsonName !== protoCamelCase(name)) options.push({ path: ["json_name"], value: quote(jsonName) });
-    const group = type === Type.GROUP ? messages.get(typeName.split(".").at(-1)!) : undefined;
-    if (type === Type.GROUP && !messages.delete(group?.name ?? "")) throw new Error(`the type of the group ${name} is missing`);
+    if (Object.hasOwn(proto, "jsonName")) options.push({ path: ["json_name"], value: quote(jsonName) });
     const isPlain = proto.label === Label.OPTIONAL && (owner.kind === "oneof" || (this.#proto3 && !proto.proto3Optional));
     const label = isPlain ? "" : Label[proto.label].toLowerCase();
-    return { label, type: { written: dotted(typeName) || Type[type].toLowerCase() }, name: word(name), number, options, group };
+    return { label, type: { written: word(typeName || Type[type].toLowerCase()) }, name: word(name), number, options };
   }
 
   #enum(proto: wkt.EnumDescriptorProto): Block {
@@ -115,7 +116,7 @@ export class TreeBuilder {
   }
 
   #service(proto: wkt.ServiceDescriptorProto): Block {
-    const side = (stream: boolean, type: string) => ({ stream, type: { written: dotted(type) } });
+    const side = (stream: boolean, type: string) => ({ stream, type: { written: word(type) } });
     const methods = proto.method.map((method) => ({
       name: word(method.name),
       sides: [side(method.clientStreaming, method.inputType), side(method.serverStreaming, method.outputType)],
@@ -126,28 +127,57 @@ export class TreeBuilder {
 
   #options({ options }: { options?: Message | undefined }): Option[] {
     if (!options) return [];
-    if (options.$unknown) this.hasCustomOptions = true;
-    const type: DescMessage = DESCRIPTOR_TYPES.getMessage(options.$typeName)!;
-    new RecordCost(this.#registry, this.#spend).binary(type, [toBinary(type, options)]);
-    return new Parser(toText(type, options, { registry: this.#registry }), this.#spend).entries("", 0)
-      .map(({ path, value }) => ({ path: [path[0]!.replace(/^\[(.*)\]$/, "($1)")], value: withLists(value) }));
+    const type = DESCRIPTOR_TYPES.getMessage(options.$typeName)!;
+    const standard = kept(new Parser(toText(type, options), this.#spend).entries("", 0));
+    const target = /^(File|Message|Field|Enum|EnumValue)Options$/.exec(type.name)?.[1]?.replace("Value", "_value").toLowerCase();
+    const parts = options.$unknown?.filter(({ no, wireType }) => target && no === 1088 && wireType === WireType.LengthDelimited) ?? [];
+    const entries = this.#meta(parts.map(({ data }) => new BinaryReader(data).bytes()));
+    return entries.length === 0 ? standard : [...standard, { path: [`(confluent.${target}_meta)`], value: { entries } }];
+  }
+
+  /** Returns the fields of a `confluent.Meta`, the only custom option that stays in the text. */
+  #meta(parts: Uint8Array[]): Option[] {
+    const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+    const text = (bytes?: Uint8Array) => quote(decoder.decode(bytes));
+    const strings = (bytes: Uint8Array, ...names: string[]) => {
+      const values = this.#delimitedFields([bytes]);
+      return names.map((name, index) => ({ path: [name], value: text(values.get(index + 1)?.at(-1)) }));
+    };
+    const isSet = ({ value }: Option) => value !== '""' && !(Array.isArray(value) && value.length === 0);
+    const values = this.#delimitedFields(parts);
+    const params = (values.get(2) ?? []).map((bytes) => strings(bytes, "key", "value"))
+      .map((pair) => ({ entries: /^"(?:precision|scale)"$/.test(pair[0]!.value) ? pair.reverse() : pair }));
+    const rules = (values.get(4) ?? []).map((bytes) => ({ entries: strings(bytes, "name", "doc", "expr", "sql").filter(isSet) }));
+    return [
+      { path: ["doc"], value: text(values.get(1)?.at(-1)) },
+      { path: ["params"], value: params },
+      { path: ["tags"], value: (values.get(3) ?? []).map(text) },
+      { path: ["rules"], value: rules.filter(({ entries }) => entries.length > 0) },
+    ].filter(isSet);
+  }
+
+  #delimitedFields(parts: Uint8Array[]): Map<number, Uint8Array[]> {
+    const values = new Map<number, Uint8Array[]>();
+    for (const reader of parts.map((part) => new BinaryReader(part))) {
+      while (reader.pos < reader.len) {
+        this.#spend(100);
+        const [number, wireType] = reader.tag();
+        if (wireType !== WireType.LengthDelimited) reader.skip(wireType, number);
+        else (values.get(number) ?? values.set(number, []).get(number)!).push(reader.bytes());
+      }
+    }
+    return values;
   }
 }
 
-/** Joins the values of each repeated field, which the library prints one by one. */
-function withLists(value: Value): Value {
-  if (!isBraces(value)) return value;
-  const lists = new Map<string, Value[]>(value.entries.map(({ path }) => [path[0]!, []]));
-  for (const entry of value.entries) lists.get(entry.path[0]!)!.push(withLists(entry.value));
-  return { entries: Array.from(lists, ([name, list]) => ({ path: [name], value: list.length === 1 ? list[0]! : list })) };
+function kept(options: readonly Option[]): Option[] {
+  const rank = ({ path }: Option) => KEPT.indexOf(path[0]!);
+  return options.filter((option) => rank(option) >= 0).sort((a, b) => rank(a) - rank(b))
+    .map(({ path, value }) => ({ path, value: isBraces(value) ? { entries: kept(value.entries) } : value }));
 }
 
 /** Returns a name that cannot add statements to the printed text. */
 function word(name: string): string {
-  if (IDENTIFIER.test(name)) return name;
+  if (WORD.test(name)) return name;
   throw new InvalidSchema(`the descriptor has the invalid name ${quote(name.slice(0, 50))}: use letters, digits and underscores`);
-}
-
-function dotted(name: string): string {
-  return /[^\w.]/.test(name) ? word(name) : name;
 }

@@ -13,12 +13,13 @@ import {
   type SchemaSource,
 } from "../format.ts";
 import { problemsReading } from "./compatibility.ts";
+import { readTree } from "./from_descriptor.ts";
 import { schemaBudget } from "./limits.ts";
-import { link, type Linked, readTree } from "./link.ts";
-import { normalize } from "./normalize.ts";
+import { link, type Linked } from "./link.ts";
+import { normalize, withoutExtensions } from "./normalize.ts";
 import { Parser } from "./parse.ts";
 import { printFile } from "./print.ts";
-import { decodeRecord, encodeRecord } from "./records.ts";
+import { decodeRecord, encodeRecord, recordFile } from "./records.ts";
 import type { ProtoFile } from "./tree.ts";
 
 export const parseProtobuf: ParseSchema = (source) => new ProtobufSchema(source);
@@ -32,35 +33,35 @@ class ProtobufSchema implements ParsedSchema {
   constructor(source: SchemaSource) {
     this.#references = source.references;
     this.#checkLength(source.text);
-    this.canonical = printFile(readTree(source, schemaBudget()));
-    if (this.canonical === "") throw new InvalidSchema("the schema is empty: declare a message");
+    this.canonical = printFile(readTree(source.text, schemaBudget()));
     [this.#tree, this.#linked] = this.#load(this.canonical);
   }
 
   normalized(): string {
-    const text = printFile(normalize(this.#tree));
+    const text = printFile(normalize(this.#tree, this.#linked.symbols));
     this.#load(text);
     return text;
   }
 
   defects(): readonly string[] {
-    return [];
+    return this.canonical === "" ? ["the schema is empty: declare a message"] : this.#linked.defects;
   }
 
   formatted(format: string): string | undefined {
+    if (format === "ignore_extensions") return printFile({ ...this.#tree, body: withoutExtensions(this.#tree.body) });
     return format === "serialized" ? base64Encode(toBinary(FileDescriptorProtoSchema, this.#linked.file.proto)) : undefined;
   }
 
   problemsReading(writer: this, names: SchemaNames): readonly Incompatibility[] {
-    return problemsReading(this.#linked, writer.#linked, names);
+    return problemsReading(this.#linked.file, writer.#linked.file, names);
   }
 
   decode(payload: Uint8Array): string {
-    return decodeRecord(this.#linked.file, this.#linked.registry, payload);
+    return decodeRecord(recordFile(this.#linked.file), this.#linked.registry, payload);
   }
 
   encode(json: string, messageName?: string): Uint8Array {
-    return encodeRecord(this.#linked.file, this.#linked.registry, json, messageName);
+    return encodeRecord(recordFile(this.#linked.file), this.#linked.registry, json, messageName);
   }
 
   /** Applies all limits to a printed text, so that the registry can load every text that it stores. */

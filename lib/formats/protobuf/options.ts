@@ -3,12 +3,11 @@
 import { create, type DescMessage, mergeFromBinary, type Message, type Registry, toBinary } from "@bufbuild/protobuf";
 import { fromText } from "@bufbuild/protobuf/txtpb";
 import * as wkt from "@bufbuild/protobuf/wkt";
-import { InvalidSchema } from "../format.ts";
-import { refuse } from "./checks.ts";
-import { explained, type Spend } from "./limits.ts";
+import type { Report } from "./checks.ts";
+import { type Spend } from "./limits.ts";
 import { printValue } from "./print.ts";
 import { fieldSteps, shapeOf } from "./record_cost.ts";
-import { escapedBytes, unquote } from "./strings.ts";
+import { unquote } from "./strings.ts";
 import type { Symbols } from "./symbols.ts";
 import { inBrackets, isBraces, type Option, type Value, withoutPaths } from "./tree.ts";
 
@@ -20,10 +19,12 @@ export interface OptionSite {
   readonly type: DescMessage;
   readonly options: readonly Option[];
   readonly scope: string;
+  readonly report: Report;
 }
 
-/** Adds options to their descriptor. An option without a declaration has no number, so it exists only in the text. */
-export function encodeOptions({ owner, type, options, scope }: OptionSite, symbols: Symbols, registry: Registry, spend: Spend): void {
+/** Adds options to their descriptor. An option without a declaration or with an invalid value exists only in the text. */
+export function encodeOptions(site: OptionSite, symbols: Symbols, registry: Registry, spend: Spend): void {
+  const { owner, type, options, scope, report } = site;
   const find = (parent: DescMessage, name: string) => {
     if (!name.startsWith("[")) return shapeOf(parent).byName.get(name) ?? shapeOf(parent).byName.get(name.toLowerCase());
     const extension = (full: string) => registry.getExtension(full.slice(1));
@@ -50,31 +51,57 @@ export function encodeOptions({ owner, type, options, scope }: OptionSite, symbo
     });
     return { entries };
   };
-  const declared = options.filter((option) => {
-    const field = find(type, inBrackets(option.path[0]!));
-    if (field?.kind === "extension") option.resolved = `(${field.typeName})`;
-    return field !== undefined;
+  const declared = options.flatMap(({ path: [name, ...rest], value }) => {
+    const field = find(type, inBrackets(name!));
+    return field ? [{ path: [field.kind === "extension" ? `(${field.typeName})` : name!, ...rest], value }] : [];
   });
   for (const { path: [name], value } of withoutPaths(declared)) {
     extensions = 0;
     const text = printValue(prepare({ entries: [{ path: [inBrackets(name!)], value }] }, type)).slice(1, -1);
     // The library encodes an extension again for each occurrence.
     spend(text.length * (1 + extensions));
-    explained(InvalidSchema, `the option ${name} of ${scope.slice(1) || "the file"} is invalid`, () => {
-      mergeFromBinary(type, owner.options ??= create(type), toBinary(type, fromText(type, text, { registry })));
-    });
+    const message = attempt(() => toBinary(type, fromText(type, text, { registry })), spend);
+    if (message) mergeFromBinary(type, owner.options ??= create(type), message);
+    // Java's serializer and normalization print some valid custom options in a form that protoc refuses.
+    else if (extensions === 0) report(scope, `has an invalid option ${name}: change or remove it`);
   }
 }
 
-/** Returns the default value of a field as descriptors store it. */
-export function defaultValue(type: number, literal: string, constants: readonly { name: string }[] | undefined, path: string): string {
+/** Returns the features that change how records are read. The library needs them before it links the types. */
+export function featuresOf(options: readonly Option[]): wkt.FeatureSet | undefined {
+  const values = withoutPaths(options.filter(({ path }) => path[0] === "features")).map(({ value }) => value).filter(isBraces);
+  if (values.length === 0) return undefined;
+  const settings = values.flatMap(({ entries }) => entries).flatMap(({ path, value }) => {
+    const field = shapeOf(wkt.FeatureSetSchema).byName.get(path[0]!);
+    const constant = field?.enum?.values.find(({ name }) => name === value);
+    return field?.kind === "field" && constant ? [[field.localName, constant.number] as const] : [];
+  });
+  return create(wkt.FeatureSetSchema, Object.fromEntries(settings));
+}
+
+/** Returns the default value of a field as descriptors store it, or undefined if it is invalid. */
+export function defaultValue(
+  type: number,
+  literal: string,
+  constants: readonly { name: string }[] | undefined,
+  spend: Spend,
+): string | undefined {
+  spend(50 + (constants?.length ?? 0));
   if (type === Type.STRING) return unquote(literal);
-  if (type === Type.BYTES) return escapedBytes(literal);
+  if (type === Type.BYTES) return literal.replace(/^"|"$/g, "");
   if (constants?.some(({ name }) => name === literal)) return literal;
-  const wrapper = WRAPPERS.find(([types]) => types.includes(type))?.[1] ??
-    refuse(path, "has an invalid default value: change or remove it");
-  const { value } = explained(InvalidSchema, `${path.slice(1)} has an invalid default value`, () => fromText(wrapper, `value: ${literal}`));
-  return String(value).replace("Infinity", "inf").toLowerCase();
+  const wrapper = WRAPPERS.find(([types]) => types.includes(type))?.[1];
+  return wrapper && attempt(() => String(fromText(wrapper, `value: ${literal}`).value).replace("Infinity", "inf").toLowerCase(), spend);
+}
+
+/** Returns undefined if the library refuses the input. */
+function attempt<T>(action: () => T, spend: Spend): T | undefined {
+  try {
+    return action();
+  } catch {
+    spend(300);
+    return undefined;
+  }
 }
 
 const WRAPPERS = [

@@ -1,16 +1,26 @@
-/** Reads .proto text, following the language specifications of proto2 and proto3. docs/internals/protobuf.md explains why no library does. */
+/** Reads .proto text as protoc or Confluent's registry accepts it. docs/internals/protobuf.md explains why no library does. */
 
 import { InvalidSchema } from "../format.ts";
 import type { Spend } from "./limits.ts";
-import { canonicalString, unquote } from "./strings.ts";
-import { type Block, type Field, type Method, newBlock, numberMax, type Option, type ProtoFile, type Range, type Value } from "./tree.ts";
+import { defaultLiteral, escapedBytes, LITERAL, quote, unquote, WORD } from "./strings.ts";
+import {
+  type Block,
+  type Field,
+  isEdition,
+  type Method,
+  newBlock,
+  numberMax,
+  type Option,
+  type ProtoFile,
+  type Range,
+  type Value,
+  withLists,
+} from "./tree.ts";
 
 /** The limit of protoc for nested messages. */
 const DEPTH_MAX = 32;
 export const NAME_LENGTH_MAX = 500;
-export const IDENTIFIER = /^[A-Za-z_]\w*$/;
-const INTEGER = /^(?:0x[\da-f]+|0[0-7]*|[1-9]\d*)$/i;
-const LITERAL = /^(?:[a-z_]\w*|0x[\da-f]+|(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?f?)$/i;
+const INTEGER = /^-?(?:0x[\da-f]+|\d+)$/i;
 
 const NESTED: Readonly<Partial<Record<Block["kind"], readonly string[]>>> = {
   file: ["message", "enum", "extend", "service"],
@@ -18,7 +28,7 @@ const NESTED: Readonly<Partial<Record<Block["kind"], readonly string[]>>> = {
 };
 
 export class Parser {
-  readonly #pattern = /\s*([A-Za-z_]\w*|\/\/[^\n]*|\/\*|\.?\d[\w.]*(?:[+-]\d+[fF]?)?|\S|$)/y;
+  readonly #pattern = /\s*([\w.-]+(?:\+\d+[fF]?)?|\/\/[^\n]*|\/\*|\S|$)/y;
   readonly #file: ProtoFile = { syntax: "", package: "", imports: [], body: newBlock("file", "") };
   readonly #text: string;
   readonly #spend: Spend;
@@ -33,11 +43,11 @@ export class Parser {
 
   file(): ProtoFile {
     const file = this.#file;
-    if (this.#token === "edition") this.#fail('syntax = "proto2" or "proto3", because editions are not supported');
-    if (this.#accept("syntax")) {
+    if (this.#token === "syntax" || this.#token === "edition") {
+      const known = this.#next() === "syntax" ? ["proto2", "proto3"] : ["2023", "2024"];
       this.#expect("=");
-      if (!/^["']proto[23]["']$/.test(this.#token)) this.#fail('"proto2" or "proto3"');
-      file.syntax = this.#next().slice(1, -1);
+      file.syntax = this.#literals().map(unquote).join("");
+      if (!known.includes(file.syntax)) this.#fail(`${known.map(quote).join(" or ")} in the first statement`);
       this.#expect(";");
     }
     while (this.#token !== "") this.#statement(file.body, 0);
@@ -48,12 +58,21 @@ export class Parser {
   entries(end: string, depth: number): Option[] {
     const entries: Option[] = [];
     while (!this.#accept(end)) {
-      const name = this.#accept("[") ? `[${this.#name()}${this.#accept("/") ? `/${this.#name()}` : ""}${this.#expect("]")}` : this.#word();
+      const name = this.#key();
       this.#accept(":");
       entries.push({ path: [name], value: this.#value(depth + 1) });
       if (!this.#accept(",")) this.#accept(";");
     }
     return entries;
+  }
+
+  #key(): string {
+    if (this.#accept("[")) return `[${this.#name()}${this.#accept("/") ? `/${this.#name()}` : ""}${this.#expect("]")}`;
+    return this.#token === "(" ? this.#extensionName().slice(1, -1) : this.#word();
+  }
+
+  #extensionName(): string {
+    return this.#expect("(") + this.#name() + this.#expect(")");
   }
 
   #body(block: Block, depth: number): Block {
@@ -67,14 +86,17 @@ export class Parser {
     const { kind } = block;
     if (this.#accept(";")) return;
     this.#spend(100 + 5 * depth);
+    const hasVisibility = this.#file.syntax === "2024" && kind in NESTED && (this.#token === "export" || this.#token === "local");
+    const visibility = hasVisibility ? this.#next() : "";
+    if (hasVisibility && this.#token !== "message" && this.#token !== "enum") this.#fail('"message" or "enum"');
     if (NESTED[kind]?.includes(this.#token)) {
       const inner = this.#next() as Block["kind"];
-      block.blocks.push(this.#body(newBlock(inner, inner === "extend" ? this.#name() : this.#word()), depth + 1));
+      block.blocks.push(this.#body(newBlock(inner, inner === "extend" ? this.#name() : this.#word(), { visibility }), depth + 1));
       return;
     }
     if (kind !== "extend" && this.#accept("option")) block.options.push(this.#option(depth));
     else if ((kind === "message" || kind === "enum") && this.#accept("reserved")) {
-      block.reserved.push(this.#list(() => this.#atString() ? this.#string() : this.#range(block)));
+      block.reserved.push(this.#list(() => this.#reserved(block)));
     } else if (kind === "message" && this.#accept("extensions")) {
       block.extensions.push({ ranges: this.#list(() => this.#range(block)), options: this.#options(depth) });
     } else if (kind === "enum") block.constants.push({ name: this.#word(), number: this.#number(), options: this.#options(depth) });
@@ -87,37 +109,50 @@ export class Parser {
 
   #header(): void {
     if (this.#accept("import")) {
-      const modifier = this.#token === "public" || this.#token === "weak" ? this.#next() : "";
-      this.#file.imports.push({ modifier, path: unquote(this.#string()) });
-    } else if (this.#file.package === "" && this.#accept("package")) this.#file.package = this.#name(this.#word());
+      const modifiers = this.#file.syntax === "2024" ? ["public", "option"] : ["public", "weak"];
+      const modifier = modifiers.includes(this.#token) ? this.#next() : "";
+      this.#file.imports.push({ modifier, path: this.#atString() ? unquote(this.#string()) : this.#word() });
+    } else if (this.#accept("package")) this.#file.package = this.#name();
     else this.#fail('a declaration such as "message"');
   }
 
   #field({ kind }: Block, depth: number): Field {
-    const proto3 = this.#file.syntax === "proto3";
-    const hasLabel = ["optional", "repeated", "required"].includes(this.#token);
-    if (hasLabel && kind === "oneof") this.#fail("a type, because the fields of a oneof have no label");
-    if (proto3 && this.#token === "required") this.#fail("a type, because proto3 has no required fields");
-    if (!proto3 && !hasLabel && kind !== "oneof" && this.#token !== "map") {
-      this.#fail('"optional", "required" or "repeated", or syntax = "proto3" in the first line');
-    }
-    const label = hasLabel ? this.#next() : "";
-    let written = this.#name();
-    let mapKey: string | undefined;
-    if (written === "map" && !hasLabel && kind === "message" && this.#accept("<")) {
-      this.#spend(300);
-      mapKey = this.#word();
-      this.#expect(",");
-      written = this.#name();
-      this.#expect(">");
-    }
-    const [name, number, options] = [this.#word(), this.#number(), this.#options(depth)];
-    if (written === "group" && !proto3 && mapKey === undefined) {
+    const label = this.#label(kind);
+    const { written, mapKey } = this.#type(label, depth);
+    const [name, number, all] = [this.#word(), this.#number(), this.#options(depth, written)];
+    const rank = ({ path }: Option) => ["default", "json_name"].indexOf(path[0]!);
+    const options = all.sort((a, b) => rank(a) - rank(b));
+    if (written === "group" && mapKey === undefined && this.#token === "{" && !isEdition(this.#file.syntax)) {
       const group = this.#body(newBlock("message", name), depth + 1);
       return { label, type: { written: name }, name: name.toLowerCase(), number, options, group };
     }
     this.#expect(";");
     return { label, type: { written }, name, number, options, mapKey };
+  }
+
+  #label(kind: Block["kind"]): string {
+    const [{ syntax }, token] = [this.#file, this.#token];
+    if (token !== "optional" && token !== "repeated" && token !== "required") {
+      if (syntax === "proto3" || isEdition(syntax) || kind === "oneof" || token === "map") return "";
+      this.#fail('"optional", "required" or "repeated", or syntax = "proto3" in the first line');
+    }
+    if (kind === "oneof") this.#fail("a type, because the fields of a oneof have no label");
+    if (syntax === "proto3" && token === "required") this.#fail("a type, because proto3 has no required fields");
+    if (isEdition(syntax) && token !== "repeated") this.#fail("a type, because editions use the option features.field_presence");
+    return this.#next();
+  }
+
+  #type(label: string, depth: number): { written: string; mapKey?: string } {
+    const isMap = label === "" && this.#token === "map";
+    const written = this.#name();
+    if (!isMap || !this.#accept("<")) return { written };
+    this.#checkDepth(depth);
+    this.#spend(300);
+    const mapKey = this.#word();
+    this.#expect(",");
+    const value = this.#type("", depth + 1);
+    this.#expect(">");
+    return { mapKey, written: value.mapKey ? `map<${value.mapKey}, ${value.written}>` : value.written };
   }
 
   #method(): Method {
@@ -133,36 +168,51 @@ export class Parser {
     return { name, sides: [request, side()], options: this.#accept(";") ? [] : this.#body(newBlock("rpc", name), 2).options };
   }
 
-  #options(depth: number): Option[] {
-    if (!this.#accept("[")) return [];
-    const options = this.#list(() => this.#option(depth));
-    this.#expect("]");
-    return options;
+  /** @param type the type of the field that has the options. */
+  #options(depth: number, type?: string): Option[] {
+    return this.#accept("[") ? this.#list(() => this.#option(depth, type), "]") : [];
   }
 
-  #option(depth: number): Option {
-    const path = this.#list(() => this.#accept("(") ? `(${this.#name()}${this.#expect(")")}` : this.#word(), ".");
+  #option(depth: number, type?: string): Option {
+    let name = "";
+    do {
+      this.#spend(30 * this.#token.split(".").length);
+      name += this.#token === "(" ? this.#extensionName() : this.#word();
+      if (name.length > 2 * NAME_LENGTH_MAX) this.#fail(`a name of at most ${2 * NAME_LENGTH_MAX} characters`);
+    } while (name.endsWith(".") || this.#token.startsWith("."));
+    const path = name.match(/\(.*?\)|[^.(]+/g) ?? this.#fail("the name of an option");
     this.#expect("=");
-    return { path, value: this.#value(depth + path.length) };
+    return { path, value: type !== undefined && name === "default" ? this.#default(type) : this.#value(depth + path.length) };
+  }
+
+  /** Reads a default value. The escapes of bytes stay exact. */
+  #default(type: string): string {
+    const isBytes = type === "bytes" && this.#atString();
+    const bytes = isBytes ? this.#literals().join("") : "";
+    this.#spend(4 * bytes.length);
+    return defaultLiteral(type === "string", isBytes ? `"${escapedBytes(bytes)}"` : this.#scalar());
   }
 
   #value(depth: number): Value {
     this.#checkDepth(depth);
     this.#spend(10 + 5 * depth);
-    if (this.#accept("{")) return { entries: this.entries("}", depth) };
-    if (this.#accept("<")) return { entries: this.entries(">", depth) };
-    if (this.#accept("[")) {
-      const values = this.#token === "]" ? [] : this.#list(() => this.#value(depth + 1));
-      this.#expect("]");
-      return values;
-    }
+    if (this.#accept("{")) return { entries: withLists(this.entries("}", depth)) };
+    if (this.#accept("<")) return { entries: withLists(this.entries(">", depth)) };
+    return this.#accept("[") ? this.#list(() => this.#value(depth + 1), "]") : this.#scalar();
+  }
+
+  #scalar(): string {
+    return this.#atString() ? this.#string() : (this.#accept("-") ? "-" : "") + this.#match(LITERAL, "a value");
+  }
+
+  #reserved(block: Block): Range | string {
     if (this.#atString()) return this.#string();
-    return (this.#accept("-") ? "-" : "") + this.#match(LITERAL, "a value");
+    return isEdition(this.#file.syntax) && /^[a-z_]/i.test(this.#token) ? this.#word() : this.#range(block);
   }
 
   #range(block: Block): Range {
-    const start = this.#integer();
-    return { start, end: !this.#accept("to") ? start : this.#accept("max") ? numberMax(block) : this.#integer() };
+    const [start, hasTo] = [this.#integer(), this.#accept("to")];
+    return { start, hasTo, end: !hasTo ? start : this.#accept("max") ? numberMax(block) : this.#integer() };
   }
 
   #number(): number {
@@ -170,10 +220,13 @@ export class Parser {
     return this.#integer();
   }
 
+  /** Reads `010` as ten, like Confluent's registry. */
   #integer(): number {
-    const negative = this.#accept("-");
-    const value = Number(this.#match(INTEGER, "an integer").replace(/^0(?=\d)/, "0o"));
-    return negative ? 0 - value : value;
+    const negative = this.#accept("-") || this.#token.startsWith("-");
+    const size = Number(this.#token.replace("-", ""));
+    if (size > (negative ? 2 ** 31 : 2 ** 31 - 1)) this.#fail("an integer of 32 bits");
+    this.#match(INTEGER, "an integer");
+    return negative ? 0 - size : size;
   }
 
   #atString(): boolean {
@@ -181,29 +234,42 @@ export class Parser {
   }
 
   #string(): string {
-    if (!this.#atString()) this.#fail("a string");
-    let literals = "";
-    while (this.#atString()) literals += this.#next();
-    this.#spend(30 + 4 * literals.length);
-    return canonicalString(literals);
+    return quote(this.#literals().map(unquote).join(""));
   }
 
-  #name(name = (this.#accept(".") ? "." : "") + this.#word()): string {
-    while (this.#accept(".")) name += `.${this.#word()}`;
-    if (name.length > NAME_LENGTH_MAX) this.#fail(`a name of at most ${NAME_LENGTH_MAX} characters`);
+  #literals(): string[] {
+    const literals: string[] = [];
+    while (this.#atString()) {
+      const literal = this.#next();
+      // Only escapes need much work.
+      this.#spend(30 + literal.length / 2 + 10 * (literal.length - literal.replace(/["'\\]|[^ -\uffff]/g, "").length));
+      literals.push(literal);
+    }
+    return literals;
+  }
+
+  /** Reads a name that can have white space around its dots. */
+  #name(): string {
+    let name = this.#word();
+    while (name.endsWith(".") || this.#token.startsWith(".")) {
+      name += this.#word();
+      if (name.length > NAME_LENGTH_MAX) this.#fail(`a name of at most ${NAME_LENGTH_MAX} characters`);
+    }
     return name;
   }
 
   #word(): string {
-    return this.#match(IDENTIFIER, "a name");
+    return this.#match(WORD, "a name");
   }
 
-  #list<T>(read: () => T, separator = ","): T[] {
+  #list<T>(read: () => T, end?: string): T[] {
     const items: T[] = [];
     do {
+      if (this.#token === end) break;
       this.#spend(30);
       items.push(read());
-    } while (this.#accept(separator));
+    } while (this.#accept(","));
+    if (end !== undefined) this.#expect(end);
     return items;
   }
 
@@ -236,7 +302,7 @@ export class Parser {
     if (this.#atString()) {
       let end = pattern.lastIndex;
       for (; text[end] !== this.#token; end += text[end] === "\\" ? 2 : 1) {
-        if (end >= text.length || text[end] === "\n") this.#fail("the end of the string");
+        if (end >= text.length) this.#fail("the end of the string");
       }
       this.#token = text.slice(pattern.lastIndex - 1, end + 1);
       pattern.lastIndex = end + 1;

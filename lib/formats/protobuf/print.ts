@@ -1,11 +1,23 @@
 /** Prints a syntax tree in the layout that Confluent's registry returns. */
 
 import { quote } from "./strings.ts";
-import { type Block, children, type Field, type Method, numberMax, type Option, type ProtoFile, type Range, type Value } from "./tree.ts";
+import {
+  type Block,
+  children,
+  type Field,
+  FIELD_NUMBER_MAX,
+  isEdition,
+  type Method,
+  type Option,
+  type ProtoFile,
+  type Range,
+  type Value,
+} from "./tree.ts";
 
 export function printFile({ syntax, package: name, imports, body }: ProtoFile): string {
-  const head = (syntax && `syntax = "${syntax}";\n`) + (name && `package ${name};\n`);
-  const importLines = ["", "public", "weak"].flatMap((kind) =>
+  const head = (syntax && `${isEdition(syntax) ? "edition" : "syntax"} = "${syntax}";\n`) + (name && `package ${name};\n`);
+  // Confluent's registry leaves out weak imports.
+  const importLines = ["", "public", "option"].flatMap((kind) =>
     imports.filter(({ modifier }) => modifier === kind).map(({ path }) => `import ${kind && `${kind} `}${quote(path)};`)
   );
   const sections = [
@@ -26,21 +38,23 @@ export function printValue(value: Value): string {
 }
 
 function blocks(parent: Block, ...kinds: Block["kind"][]): string[] {
-  return kinds.flatMap((kind) => children(parent, kind)).map((block) => `${block.kind} ${block.name} ${braces(block)}`);
+  return kinds.flatMap((kind) => children(parent, kind))
+    .map((block) => `${block.visibility ? `${block.visibility} ` : ""}${block.kind} ${block.name} ${braces(block)}`);
 }
 
 function braces(block: Block): string {
   const range = (item: Range | string) => {
     if (typeof item === "string") return item;
-    return item.start === item.end ? item.start : `${item.start} to ${item.end === numberMax(block) ? "max" : item.end}`;
+    return item.start === item.end && !item.hasTo ? item.start : `${item.start} to ${item.end >= FIELD_NUMBER_MAX ? "max" : item.end}`;
   };
   const sections = [
     block.reserved.map((items) => `reserved ${items.map(range).join(", ")};`),
     block.options.map(statement),
     block.constants.map(({ name, number, options }) => `${name} = ${number}${brackets(options)};`),
-    block.fields.map(field),
+    block.fields.filter(({ group }) => !group).map(field),
     block.methods.map(method),
     blocks(block, "oneof"),
+    block.fields.filter(({ group }) => group).map(field),
     block.extensions.map(({ ranges, options }) => `extensions ${ranges.map(range).join(", ")}${brackets(options)};`),
     blocks(block, "extend"),
     blocks(block, "message", "enum"),
@@ -60,12 +74,13 @@ function method({ name, sides, options }: Method): string {
 }
 
 function brackets(options: readonly Option[]): string {
-  if (options.length === 0) return "";
-  return options.length === 1 ? ` [${assignment(options[0]!)}]` : list(" [", options.map(assignment), "]");
+  return options.length === 0 ? "" : ` ${compactList(options.map(assignment))}`;
 }
 
-const assignment = ({ path, value }: Option) => `${path.join(".")} = ${printValue(value)}`;
+const compactList = (items: string[]) => items.length === 1 ? `[${items[0]}]` : list("[", items, "]");
+const assignment = ({ path, value }: Option) =>
+  `${path.join(".")} = ${Array.isArray(value) ? compactList(value.map(printValue)) : printValue(value)}`;
 const statement = (option: Option) => `option ${assignment(option)};`;
 const indent = (text: string) => `  ${text.replaceAll("\n", "\n  ")}`;
 const list = (open: string, items: string[], close: string) =>
-  open + (items.length === 0 ? "" : `\n${indent(items.join(",\n"))}\n`) + close;
+  `${open}\n${items.length === 0 ? "" : `${indent(items.join(",\n"))}\n`}${close}`;

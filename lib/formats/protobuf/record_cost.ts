@@ -12,7 +12,7 @@ import {
   type Registry,
   ScalarType,
 } from "@bufbuild/protobuf";
-import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { isWrapperDesc } from "@bufbuild/protobuf/wkt";
 import { isJsonObject, type Json, LosslessNumber, member } from "../json_text.ts";
 import type { Spend } from "./limits.ts";
@@ -39,6 +39,9 @@ interface Shape {
   readonly byNumber: ReadonlyMap<number, Slot>;
   readonly byName: ReadonlyMap<string, DescField | DescExtension>;
 }
+
+/** A field with a message type was written as a group. */
+export class UnexpectedGroup extends Error {}
 
 const shapes = new WeakMap<DescMessage, Shape>();
 const enumSteps = new WeakMap<DescEnum, number>();
@@ -160,7 +163,10 @@ export class RecordCost {
         if (!slot) continue;
         if (isNumber && wireType === WireType.LengthDelimited && slot.fieldKind === "list") {
           for (const packed = new BinaryReader(bytes); packed.pos < packed.len; packed.skip(expected)) this.#spend(fieldSteps(slot));
-        } else if (wireType !== expected) throw new Error(`the field ${slot.name} has wire type ${wireType} instead of ${expected}`);
+        } else if (wireType !== expected) {
+          const Failure = wireType === WireType.StartGroup && slot.message ? UnexpectedGroup : Error;
+          throw new Failure(`the field ${slot.name} has wire type ${wireType} instead of ${expected}`);
+        }
         if (isNumber) continue;
         if (!values.has(slot)) values.set(slot, []);
         values.get(slot)!.push(wireType === WireType.StartGroup ? withoutEndTag(bytes, number) : bytes);
@@ -176,6 +182,27 @@ export class RecordCost {
     }
     return values;
   }
+}
+
+/** Returns a message in which the unexpected groups have a length instead. */
+export function withLengths(fields: Shape["byNumber"], bytes: Uint8Array, spend: Spend, depth = 0): Uint8Array {
+  if (depth >= DEPTH_MAX) throw new Error(`messages are nested more than ${DEPTH_MAX} levels deep`);
+  spend(50 + 2 * bytes.length);
+  const writer = new BinaryWriter();
+  for (const reader = new BinaryReader(bytes); reader.pos < reader.len;) {
+    spend(10);
+    const [number, wireType] = reader.tag();
+    const slot = fields.get(number);
+    const isGroup = wireType === WireType.StartGroup;
+    if (!slot?.message || slot.delimitedEncoding || (!isGroup && wireType !== WireType.LengthDelimited)) {
+      writer.tag(number, wireType).raw(reader.skip(wireType, number));
+      continue;
+    }
+    const inner = slot.fieldKind === "map" ? new Map([[2, { name: slot.name, message: slot.message }]]) : shapeOf(slot.message).byNumber;
+    const content = isGroup ? withoutEndTag(reader.skip(wireType, number), number) : reader.bytes();
+    writer.tag(number, WireType.LengthDelimited).bytes(withLengths(inner, content, spend, depth + 1));
+  }
+  return writer.finish();
 }
 
 function withoutEndTag(group: Uint8Array, number: number): Uint8Array {

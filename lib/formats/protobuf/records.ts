@@ -6,16 +6,30 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { InvalidPayload } from "../format.ts";
 import { parseJson } from "../json_text.ts";
 import { explained, recordBudget } from "./limits.ts";
-import { RecordCost } from "./record_cost.ts";
+import { RecordCost, shapeOf, UnexpectedGroup, withLengths } from "./record_cost.ts";
+
+/** Returns the file whose messages the indexes count. A file that has nothing but one public import stands for the imported file. */
+export function recordFile(file: DescFile): DescFile {
+  const isWrapper = file.messages.length + file.enums.length === 0 && file.dependencies.length === 1;
+  return isWrapper && file.proto.publicDependency.length === 1 ? file.dependencies[0]! : file;
+}
 
 export function decodeRecord(file: DescFile, registry: Registry, payload: Uint8Array): string {
   const reader = new BinaryReader(payload);
   const type = explained(InvalidPayload, "the record does not start with valid message indexes", () => readType(file, reader));
   return explained(InvalidPayload, `the record is not a valid ${type.typeName}`, () => {
-    const bytes = payload.subarray(reader.pos);
+    let bytes = payload.subarray(reader.pos);
     const spend = recordBudget();
     spend(bytes.length / 2);
-    new RecordCost(registry, spend).binary(type, [bytes]);
+    const cost = new RecordCost(registry, spend);
+    try {
+      cost.binary(type, [bytes]);
+    } catch (error) {
+      if (!(error instanceof UnexpectedGroup)) throw error;
+      // The text of a descriptor declares each group as a message.
+      bytes = withLengths(shapeOf(type).byNumber, bytes, spend);
+      cost.binary(type, [bytes]);
+    }
     return toJsonString(type, fromBinary(type, bytes), { registry, useProtoFieldName: true, alwaysEmitImplicit: true });
   });
 }

@@ -5,39 +5,39 @@ import { BytesValueSchema } from "@bufbuild/protobuf/wkt";
 import { InvalidSchema } from "../format.ts";
 import { explained } from "./limits.ts";
 
-const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", '"': '\\"', "'": "\\'", "\\": "\\\\" };
-const escape = (char: string) => ESCAPES[char] ?? `\\${char.charCodeAt(0).toString(8).padStart(3, "0")}`;
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+/** Characters with a short escape, and the letters of these escapes. */
+const [SPECIAL, LETTERS] = ["\x07\b\f\n\r\t\v\\'\"", "abfnrtv\\'\""];
 
-function bytesOf(literal: string): Uint8Array {
-  return explained(
-    InvalidSchema,
-    `${literal.slice(0, 50)} is not a valid string`,
-    () => fromText(BytesValueSchema, `value: ${literal}`).value,
+/** A name, as Confluent's registry reads it. */
+export const WORD = /^[\w.-]+$/;
+/** A value without quotes. */
+export const LITERAL = /^[\w.-]{1,500}(?:\+\d+f?)?$/i;
+
+export function quote(text: string): string {
+  return `"${text.replace(/["'\\]|[^ -\uffff]/g, (char) => SPECIAL.includes(char) ? `\\${LETTERS[SPECIAL.indexOf(char)]}` : char)}"`;
+}
+
+/** Returns the content of a literal, or a word as it is. As in Confluent's registry, a numeric escape is a character and not a byte. */
+export function unquote(literal: string): string {
+  if (!/^["']/.test(literal)) return literal;
+  return literal.slice(1, -1).replace(
+    /\\(?:x([\da-f]{1,2})|([0-7]{1,3})|([^]))/gi,
+    (_, hex?: string, octal?: string, char?: string) =>
+      char === undefined ? String.fromCharCode(hex ? parseInt(hex, 16) : parseInt(octal!, 8)) : SPECIAL[LETTERS.indexOf(char)] ?? char,
   );
 }
 
-/** Escapes all bytes of a text with U+FFFD, because `canonicalString` takes this character as a sign of binary content. */
-export function quote(text: string): string {
-  return `"${text.includes("\ufffd") ? inAscii(new TextEncoder().encode(text)) : text.replace(/["'\\]|[^ -~\x80-\uffff]/g, escape)}"`;
+/** Returns a default value as Confluent's registry prints it: in quotes only for a string. Other values keep quotes that they need. */
+export function defaultLiteral(isString: boolean, literal: string): string {
+  const content = unquote(literal);
+  return isString ? quote(content) : LITERAL.test(content) && content !== "-" ? content : literal;
 }
 
-export function unquote(literal: string): string {
-  return decoder.decode(bytesOf(literal));
-}
-
-/** Returns the content of a literal in ASCII with escapes, as descriptors store default bytes. */
-export function escapedBytes(literal: string): string {
-  return inAscii(bytesOf(literal));
-}
-
-function inAscii(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => String.fromCharCode(byte)).join("").replace(/["'\\]|[^ -~]/g, escape);
-}
-
-/** Returns one literal in double quotes for adjacent literals. */
-export function canonicalString(literals: string): string {
-  if (/^"[ !#-&(-[\]-~]*"$/.test(literals)) return literals;
-  const text = unquote(literals);
-  return text.includes("\ufffd") ? `"${escapedBytes(literals)}"` : quote(text);
+/** Returns the content of adjacent literals in ASCII with escapes, as descriptors store default bytes. */
+export function escapedBytes(literals: string): string {
+  const context = `${literals.slice(0, 50)} is not a valid string`;
+  const { value } = explained(InvalidSchema, context, () => fromText(BytesValueSchema, `value: ${literals}`));
+  const escape = (char: string) =>
+    /["'\\\n\r\t]/.test(char) ? quote(char).slice(1, -1) : `\\${char.charCodeAt(0).toString(8).padStart(3, "0")}`;
+  return Array.from(value, (byte) => String.fromCharCode(byte)).join("").replace(/["'\\]|[^ -~]/g, escape);
 }

@@ -1,7 +1,8 @@
-/** The declarations of a schema and its imports, by full name with a leading dot. */
+/** The declarations of a schema and its imports, by full name with a leading dot. Of two types with one name, the last counts. */
 
 import type { DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto } from "@bufbuild/protobuf/wkt";
-import { refuse } from "./checks.ts";
+import { InvalidSchema } from "../format.ts";
+import type { Report } from "./checks.ts";
 import type { Spend } from "./limits.ts";
 import { NAME_LENGTH_MAX } from "./parse.ts";
 
@@ -13,18 +14,22 @@ export class Symbols {
   readonly files: Map<string, FileDescriptorProto> = new Map();
   readonly messages: Map<string, DescriptorProto> = new Map();
   readonly enums: Map<string, EnumDescriptorProto> = new Map();
+  readonly extensions: Map<string, FieldDescriptorProto> = new Map();
   /** The path of the file that declares a name. */
   readonly origins: Map<string, string> = new Map();
-  readonly #extensionNumbers = new Set<string>();
+  hasUnknownTypes = false;
+  /** The path of the file that uses a number, by the number and the extended message. */
+  readonly #extensionNumbers = new Map<string, string>();
   readonly #spend: Spend;
   /** Paths of the files whose types the last added file can use. */
   #visible = new Set<string>();
+  #messageCount = 0;
 
   constructor(spend: Spend) {
     this.#spend = spend;
   }
 
-  addFile(file: FileDescriptorProto): void {
+  addFile(file: FileDescriptorProto, report: Report): void {
     this.files.set(file.name, file);
     this.#visible = new Set([file.name, ...file.dependency]);
     for (const path of this.#visible) {
@@ -36,16 +41,25 @@ export class Symbols {
       const full = `${scope}.${name}`;
       this.#spend(name.length + scope.length / 8);
       if (full.length > NAME_LENGTH_MAX) refuse(full, `has more than ${NAME_LENGTH_MAX} characters: use shorter names`);
-      if (this.origins.has(full)) refuse(full, "is declared twice: rename one declaration");
+      const origin = this.origins.get(full);
+      if (origin !== undefined && this.#visible.has(origin)) report(full, "is declared twice: rename one declaration");
       this.origins.set(full, file.name);
       return full;
     };
+    const declareType = (scope: string, type: DescriptorProto | EnumDescriptorProto) => {
+      const name = declare(scope, type);
+      ("field" in type ? this.enums : this.messages).delete(name);
+      if ("field" in type) this.messages.set(name, type);
+      else this.enums.set(name, type);
+      return name;
+    };
     const visit = (scope: string, parent: FileDescriptorProto | DescriptorProto, messages: DescriptorProto[]) => {
-      for (const item of [...parent.extension, ...parent.enumType.flatMap(({ value }) => value)]) declare(scope, item);
-      for (const item of parent.enumType) this.enums.set(declare(scope, item), item);
+      for (const item of parent.extension) this.extensions.set(declare(scope, item), item);
+      for (const item of parent.enumType.flatMap(({ value }) => value)) declare(scope, item);
+      for (const item of parent.enumType) declareType(scope, item);
       for (const message of messages) {
-        const name = declare(scope, message);
-        if (this.messages.set(name, message).size > MESSAGES_MAX) {
+        const name = declareType(scope, message);
+        if (++this.#messageCount > MESSAGES_MAX) {
           refuse(name, `exceeds the limit of ${MESSAGES_MAX} messages and maps: split the schema`);
         }
         for (const item of [...message.field, ...message.oneofDecl]) declare(name, item);
@@ -60,21 +74,35 @@ export class Symbols {
     }
   }
 
-  addExtension({ extendee, number }: FieldDescriptorProto, name: string): void {
+  /** Returns false if the extension cannot have its number. */
+  addExtension({ extendee, number }: FieldDescriptorProto, name: string, report: Report): boolean {
     const ranges = this.messages.get(extendee)?.extensionRange ?? [];
     this.#spend(ranges.length);
-    if (!ranges.some(({ start, end }) => start <= number && number < end) || this.#extensionNumbers.has(number + extendee)) {
-      refuse(name, `has the number ${number}: use a free number in an extension range of ${extendee.slice(1)}`);
+    const isInRange = ranges.some(({ start, end }) => start <= number && number < end);
+    const [user, file] = [this.#extensionNumbers.get(number + extendee), this.origins.get(name) ?? ""];
+    // protoc only warns if two files use one number.
+    if (!isInRange || user === file) {
+      report(name, `has the number ${number}: use a free number in an extension range of ${extendee.slice(1)}`);
     }
-    this.#extensionNumbers.add(number + extendee);
+    this.#extensionNumbers.set(number + extendee, file);
+    return isInRange && user === undefined;
+  }
+
+  isType(name: string): boolean {
+    return this.messages.has(name) || this.enums.has(name);
   }
 
   /** Returns the full name of a type that the declaration `user` in the last added file names. */
-  resolveType(written: string, user: string): string {
-    const name = this.search(written, user, (full) => this.messages.has(full) || this.enums.has(full));
-    if (name === undefined) refuse(user, `uses the unknown type ${written}: declare it, or import its file`);
-    const origin = this.origins.get(name)!;
-    return this.#visible.has(origin) ? name : refuse(user, `uses ${written}: import "${origin}"`);
+  resolveType(written: string, user: string, report: Report): string | undefined {
+    const find = (name: string) => this.search(name, user, (full) => this.isType(full));
+    const name = find(written) ?? find(written.replaceAll("-", "_"));
+    if (name === undefined) {
+      this.hasUnknownTypes = true;
+      report(user, `uses the unknown type ${written}: declare it, or import its file and add a reference with the path of that file`);
+    } else if (!this.#visible.has(this.origins.get(name)!)) {
+      report(user, `uses ${written}: import "${this.origins.get(name)!.slice(0, 200)}"`);
+    }
+    return name;
   }
 
   /** Returns the first full name that exists, from the innermost scope outwards. */
@@ -87,4 +115,8 @@ export class Symbols {
       if (end === 0) return undefined;
     }
   }
+}
+
+function refuse(name: string, problem: string): never {
+  throw new InvalidSchema(`${name.slice(1)} ${problem}`);
 }

@@ -7,14 +7,12 @@ export interface Option {
   /** The parts of the name: `["(a.b)", "c"]` for `(a.b).c`. In braces, a name has one part. */
   readonly path: readonly string[];
   readonly value: Value;
-  /** The first part with the full name of its extension, after linking. */
-  resolved?: string;
 }
 
 export interface TypeName {
   readonly written: string;
-  /** The full name with a leading dot, after linking. Scalar types have none. */
-  resolved?: string;
+  /** The full name with a leading dot, after linking. Scalar and unknown types have none. */
+  resolved?: string | undefined;
 }
 
 export interface Constant {
@@ -41,15 +39,19 @@ export interface Method {
 export interface Range {
   readonly start: number;
   readonly end: number;
+  /** True if the text has `to`, even between equal numbers. */
+  readonly hasTo?: boolean;
 }
 
 export interface Block {
   readonly kind: "file" | "message" | "enum" | "oneof" | "extend" | "service" | "rpc";
   readonly name: string;
   /** The full name of the message that an `extend` block extends, after linking. */
-  extendee?: string;
+  extendee?: string | undefined;
+  /** `export` or `local`. */
+  readonly visibility?: string;
   readonly options: Option[];
-  /** One list for each statement. Names are in quotes. */
+  /** One list for each statement. Names are in quotes, except in editions. */
   readonly reserved: (Range | string)[][];
   readonly extensions: { readonly ranges: readonly Range[]; readonly options: Option[] }[];
   readonly fields: Field[];
@@ -59,6 +61,7 @@ export interface Block {
 }
 
 export interface ProtoFile {
+  /** `proto2`, `proto3`, the year of an edition, or empty. */
   syntax: string;
   package: string;
   readonly imports: { readonly path: string; readonly modifier: string }[];
@@ -66,6 +69,10 @@ export interface ProtoFile {
 }
 
 export const FIELD_NUMBER_MAX = 2 ** 29 - 1;
+
+export function isEdition(syntax: string): boolean {
+  return /^\d/.test(syntax);
+}
 
 /** Returns the meaning of `max` in the ranges of a block. */
 export function numberMax(block: Block): number {
@@ -93,8 +100,8 @@ export function entryName(fieldName: string): string {
 export function withoutPaths(options: readonly Option[]): Option[] {
   const messages = new Map<string, Option[]>();
   const result: Option[] = [];
-  for (const { path: [first, second, ...rest], value, resolved } of options) {
-    const name = resolved ?? first!;
+  for (const { path: [first, second, ...rest], value } of options) {
+    const name = first!;
     const inner = second === undefined ? value : { entries: [{ path: [second, ...rest].map(inBrackets), value }] };
     if (!isBraces(inner)) result.push({ path: [name], value });
     else if (second !== undefined && messages.has(name)) messages.get(name)!.push(inner.entries[0]!);
@@ -104,6 +111,14 @@ export function withoutPaths(options: readonly Option[]): Option[] {
     }
   }
   return result.map(({ path, value }) => ({ path, value: isBraces(value) ? { entries: withoutPaths(value.entries) } : value }));
+}
+
+/** Joins the values of each key that occurs more than once. */
+export function withLists(entries: readonly Option[]): Option[] {
+  return Array.from(
+    Map.groupBy(entries, ({ path }) => path[0]).values(),
+    (same) => same.length === 1 ? same[0]! : { path: same[0]!.path, value: same.flatMap(({ value }) => value) },
+  );
 }
 
 export function isBraces(value: Value): value is { readonly entries: Option[] } {

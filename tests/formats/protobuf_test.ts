@@ -68,6 +68,7 @@ describe("parseProtobuf()", () => {
     ["option java_package = 1;", "option java_package"],
     [`${P3} enum E { A = 1; }`, "number 0"],
     [`${P3} message A { constructor a = 1; }`, "unknown type constructor"],
+    [`${P3} message A { 1 a = 1; }`, "unknown type 1"],
     [`${P3} message A { A a = 0; }`, "A.a has the number 0"],
     [`${P3} message A { A a = 1; A b = 1; }`, "same number as a"],
     [`${P3} message A { A a = 2; reserved 1 to 3; }`, "reserved number"],
@@ -176,7 +177,7 @@ describe("Protobuf texts", () => {
   test("canonical of a descriptor has only standard options and those of Confluent", () => {
     const text = `${P3} import "confluent/meta.proto"; import "own"; message A { A a_b = 1 ${META}; }`;
     expect(flat(parse(parse(text, { own: P3 + OWN }).formatted("serialized")!, { own: P3 + OWN }).canonical)).toEndWith(
-      '.A a_b = 1 [ deprecated = true, (confluent.field_meta) = { params: [ { value: "2", key: "scale" } ], tags: [ "t" ] }, json_name = "aB" ]; }',
+      '.A a_b = 1 [ deprecated = true, (confluent.field_meta) = { params: [ { value: "2", key: "scale" } ], tags: [ "t" ] } ]; }',
     );
   });
 
@@ -205,6 +206,10 @@ describe("Protobuf texts", () => {
     const normalized = parse(text, { rules: RULES }).normalized();
     expect(flat(normalized)).toBe(expected);
     expect(parse(normalized, { rules: RULES }).normalized()).toBe(normalized);
+  });
+
+  test("canonical leaves out the usual JSON name, unlike Confluent's registry", () => {
+    expect(flat(parse('message A { optional A a_b = 1 [json_name = "aB"]; }').canonical)).toBe("message A { optional A a_b = 1; }");
   });
 
   test("ignore_extensions leaves out extensions and custom options", () => {
@@ -247,9 +252,7 @@ local enum E {
       edition: 1001,
       messageType: [{ visibility: 2, reservedName: ["old"] }],
     });
-    const file = descriptor(EDITION);
-    for (const field of file.messageType[0]!.field) Reflect.deleteProperty(field, "jsonName");
-    expect(parse(base64(file)).normalized()).toBe(schema.normalized());
+    expect(parse(base64(descriptor(EDITION))).normalized()).toBe(schema.normalized());
   });
 
   test("follow their features as text and as descriptor", () => {

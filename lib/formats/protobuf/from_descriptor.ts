@@ -4,6 +4,7 @@
  */
 
 import { createRegistry, fromBinary, type Message } from "@bufbuild/protobuf";
+import { protoCamelCase } from "@bufbuild/protobuf/reflect";
 import { toText } from "@bufbuild/protobuf/txtpb";
 import { base64Decode, BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import * as wkt from "@bufbuild/protobuf/wkt";
@@ -101,7 +102,9 @@ class TreeBuilder {
       const literal = type === Type.BYTES ? `"${escapedBytes(`"${value}"`)}"` : quote(value);
       options.push({ path: ["default"], value: defaultLiteral(type === Type.STRING, literal) });
     }
-    if (Object.hasOwn(proto, "jsonName")) options.push({ path: ["json_name"], value: quote(jsonName) });
+    if (Object.hasOwn(proto, "jsonName") && jsonName !== protoCamelCase(name)) {
+      options.push({ path: ["json_name"], value: quote(jsonName) });
+    }
     const isPlain = proto.label === Label.OPTIONAL && (owner.kind === "oneof" || (this.#proto3 && !proto.proto3Optional));
     const label = isPlain ? "" : Label[proto.label].toLowerCase();
     return { label, type: { written: word(typeName || Type[type].toLowerCase()) }, name: word(name), number, options };

@@ -1,5 +1,6 @@
 /** Reads .proto text as protoc or Confluent's registry accepts it. docs/internals/protobuf.md explains why no library does. */
 
+import { protoCamelCase } from "@bufbuild/protobuf/reflect";
 import { InvalidSchema } from "../format.ts";
 import type { Spend } from "./limits.ts";
 import { defaultLiteral, escapedBytes, LITERAL, quote, unquote, WORD } from "./strings.ts";
@@ -121,7 +122,9 @@ export class Parser {
     const { written, mapKey } = this.#type(label, depth);
     const [name, number, all] = [this.#word(), this.#number(), this.#options(depth, written)];
     const rank = ({ path }: Option) => ["default", "json_name"].indexOf(path[0]!);
-    const options = all.sort((a, b) => rank(a) - rank(b));
+    // Only some serializers send the usual JSON name. Without it, all get the same id.
+    const isUsual = ({ path, value }: Option) => path[0] === "json_name" && value === `"${protoCamelCase(name)}"`;
+    const options = all.filter((option) => !isUsual(option)).sort((a, b) => rank(a) - rank(b));
     if (written === "group" && mapKey === undefined && this.#token === "{" && !isEdition(this.#file.syntax)) {
       const group = this.#body(newBlock("message", name), depth + 1);
       return { label, type: { written: name }, name: name.toLowerCase(), number, options, group };
@@ -189,7 +192,7 @@ export class Parser {
   #default(type: string): string {
     const isBytes = type === "bytes" && this.#atString();
     const bytes = isBytes ? this.#literals().join("") : "";
-    this.#spend(4 * bytes.length);
+    this.#spend(10 * bytes.length);
     return defaultLiteral(type === "string", isBytes ? `"${escapedBytes(bytes)}"` : this.#scalar());
   }
 

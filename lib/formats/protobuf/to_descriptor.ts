@@ -28,7 +28,9 @@ import {
 } from "./tree.ts";
 
 const { FieldDescriptorProto_Label: Label, FieldDescriptorProto_Type: Type } = wkt;
-const SCALARS = new Map(Object.entries(ScalarType).map(([name, type]) => [name.toLowerCase(), type as number]));
+const SCALARS = new Map(
+  Object.values(ScalarType).flatMap((type) => typeof type === "number" ? [[ScalarType[type].toLowerCase(), type as number]] : []),
+);
 const VISIBILITIES = new Map([["export", wkt.SymbolVisibility.VISIBILITY_EXPORT], ["local", wkt.SymbolVisibility.VISIBILITY_LOCAL]]);
 
 export class DescriptorBuilder {
@@ -264,6 +266,7 @@ export class DescriptorBuilder {
     const features = featuresOf(options);
     if (features && this.#syntax.startsWith("proto")) this.#report(scope, 'has features: replace the syntax with edition = "2023"');
     else if (features) {
+      this.#spend(100);
       this.#hasFeatures = true;
       Object.assign(owner.options ??= create(type), { features });
     }

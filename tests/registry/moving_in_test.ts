@@ -6,6 +6,10 @@ import { ID, NOTE, record, schemaRecord, startRegistry, startWith } from "./supp
 
 const WRONG_DEFAULT = { ...NOTE, default: null };
 
+const proto = (text: string) => ({ schemaType: "PROTOBUF", schema: `syntax = "proto3"; ${text}` });
+const validated = (fields: string) =>
+  proto(`import "validate/validate.proto"; message Order { string note = 1 [(validate.rules).string.min_len = 1]; ${fields} }`);
+
 const STORED = [
   {
     name: "an Avro string with the default null",
@@ -13,6 +17,24 @@ const STORED = [
     payload: [2, 65],
     json: '{"note":"A"}',
     next: [record([WRONG_DEFAULT, { ...ID, default: 0 }]), record([{ ...WRONG_DEFAULT, type: ["null", "string"] }])],
+    isNewRefused: true,
+  },
+  {
+    name: "a Protobuf import for options that has no reference",
+    stored: validated(""),
+    payload: [0, 10, 1, 65],
+    json: '{"note":"A"}',
+    next: [validated("int32 id = 2;")],
+    isNewRefused: false,
+  },
+  {
+    name: "a Protobuf enum without a zero",
+    stored: proto("message Order { State state = 1; } enum State { OPEN = 1; }"),
+    payload: [0, 8, 1],
+    json: '{"state":"OPEN"}',
+    next: ["OPEN = 1; PAID = 2;", "NONE = 0; OPEN = 1;"].map((values) =>
+      proto(`message Order { State state = 1; } enum State { ${values} }`)
+    ),
     isNewRefused: true,
   },
 ];

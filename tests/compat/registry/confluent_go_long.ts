@@ -10,7 +10,7 @@ import { confluentGoTests } from "../support/install.ts";
 import { mustRun } from "../support/process.ts";
 import { startRegistry } from "./start.ts";
 
-test.skipIf(!Bun.which("go") || !Bun.which("cc"))("confluent-kafka-go passes its own test (needs go and cc)", async () => {
+test("confluent-kafka-go passes its own test", async () => {
   const { program, source } = await confluentGoTests();
   await using broker = await startRegistry();
   const cwd = join(broker.directory, "schemaregistry");

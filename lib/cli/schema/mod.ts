@@ -82,7 +82,7 @@ const show = command({
     const found: Schema & Partial<SubjectVersion> =
       await (subject === null ? registry.withId(flags.id!) : registry.version(subject, flags.version, flags.deleted));
     if (!out.isJson) {
-      out.note(visible(`${found.schemaType} schema with id ${flags.id ?? `${found.id}, version ${found.version} of "${subject}"`}`));
+      out.note(visible(`${found.schemaType} schema with id ${flags.id ?? `${found.id}, version ${found.version} of "${found.subject}"`}`));
       for (const one of found.references) out.note(visible(`Reference: ${one.name}=${one.subject}:${one.version}`));
     }
     const text = found.schema.trimEnd();
@@ -202,6 +202,11 @@ const remove = command({
     const what = `${version === null ? "all versions" : `version ${version}`} of "${subject}"${permanent ? " permanently" : ""}`;
     const effect = permanent ? "so that consumers can never decode its records again" : "so that producers can no longer look it up";
     await registry.confirm(`Delete ${what}, ${effect}`);
+    const { alias } = await registry.settings(subject);
+    if (alias) {
+      const advice = `Name that subject, or remove the alias with DELETE /config/${inPath(subject)}`;
+      throw new CommandFailed(`"${subject}" is an alias, so this would delete schemas of "${alias}". ${advice}`);
+    }
     const send = (query: string) => registry.request<number | number[]>(path + query, null, { method: "DELETE" });
     // The API deletes permanently only after a soft deletion.
     if (permanent) await send("").catch(nullFor(RegistryCode.subjectDeleted, RegistryCode.versionDeleted, RegistryCode.unknownSubject));
@@ -241,7 +246,10 @@ const config = command({
     const value = flags[name]?.toUpperCase();
     if (value !== undefined) {
       if (!accepted.includes(value)) throw new UsageError(`Invalid "--${name} ${flags[name]}": accepted are ${accepted.join(", ")}`);
-      await registry.request(path, null, value === "DEFAULT" ? { method: "DELETE" } : { method: "PUT", body: { [name]: value } });
+      // A deletion would also remove the other settings, such as an alias or rules. Older registries ignore null.
+      const deletes = value === "DEFAULT" && (name === "mode" || Object.keys(await registry.settings(subject)).length === 1);
+      const body = { [name]: value === "DEFAULT" ? null : value };
+      await registry.request(path, null, deletes ? { method: "DELETE" } : { method: "PUT", body });
     }
     const read = async (path: string, field: string) =>
       (await registry.request<Record<string, string>>(`${path}${end}?defaultToGlobal=true`, field))[field]!;

@@ -113,6 +113,11 @@ export class RegistryClient {
     return (await this.request<string[]>(`/subjects?deleted=${withDeleted}`, "length")).sort();
   }
 
+  /** Returns the settings in effect. @param subject null for the whole registry. */
+  settings(subject: string | null): Promise<{ readonly compatibilityLevel?: string; readonly alias?: string }> {
+    return this.request(`/config${subject === null ? "" : `/${inPath(subject)}`}?defaultToGlobal=true`, null);
+  }
+
   /** @param version null for the latest one. */
   version(subject: string, version: number | null, withDeleted = false): Promise<SubjectVersion> {
     return this.#schema(`/subjects/${inPath(subject)}/versions/${version ?? "latest"}?deleted=${withDeleted}`);
@@ -120,7 +125,9 @@ export class RegistryClient {
 
   /** @param subject chooses the context, if several have the id. */
   withId(id: SchemaId, subject = ""): Promise<Schema & { readonly subject?: string }> {
-    return this.#schema(`/schemas/${typeof id === "number" ? "ids" : "guids"}/${id}?subject=${encodeURIComponent(subject)}`);
+    // The response for a GUID has no subject, so each reference must name its context.
+    const path = typeof id === "number" ? `ids/${id}?` : `guids/${id}?referenceFormat=qualified&`;
+    return this.#schema(`/schemas/${path}subject=${encodeURIComponent(subject)}`);
   }
 
   async #schema<S extends Schema>(path: string): Promise<S> {
@@ -139,7 +146,7 @@ export class RegistryClient {
         const qualified = CONTEXT.test(subject) ? subject : (CONTEXT.exec(parent)?.[0] ?? "") + subject;
         const found = await this.version(qualified, version, true);
         fetched.set(name, found);
-        await visit(found.references, qualified);
+        await visit(found.references, found.subject);
       }
     };
     await visit(root.references, root.subject);

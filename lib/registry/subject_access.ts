@@ -38,11 +38,14 @@ export class SubjectAccess {
     return false;
   }
 
-  /** Checks that the caller may read a version. The error does not reveal whether the version exists. @throws {RegistryError} */
-  checkVersion(registry: Registry, subject: string, version: number | "latest"): void {
+  /**
+   * Checks that the caller may read a version. The error does not reveal whether the version exists.
+   * @param named the name in the request, which may be an alias or lack the context. @throws {RegistryError}
+   */
+  checkVersion(registry: Registry, subject: string, version: number | "latest", named = subject): void {
     const found = version === "latest" ? undefined : registry.version(subject, version);
     const isReferenced = found !== undefined && this.#authorizer.isOn && this.mayRead(registry, registry.referrers(found));
-    if (!isReferenced) this.check("describe", subject);
+    if (!isReferenced) { for (const name of new Set([named, subject])) this.check("describe", name); }
   }
 
   /** Checks that the caller may read the schema of an id. @param versions at least one. @throws {RegistryError} */

@@ -135,6 +135,42 @@ test("an alias gives no access to its target, and an id reveals no hidden subjec
     }]);
   }
   expect(await shop("GET /schemas?aliases=true")).toEqual([]);
+  await root("PUT /config/other", { alias: "hidden" });
+  await root("POST /subjects/:.hidden:imported/versions", record([ID]));
+  for (const name of ["other", "imported"]) expect((await shop(`GET /subjects/${name}/versions/1`)).message).not.toContain("hidden");
   await shop("POST /subjects/orders-key/versions", record([ID]));
   expect(await shop("GET /schemas/ids/1?subject=hidden")).toMatchObject({ subject: "orders-key" });
+});
+
+test("the CLI decodes a record that has a GUID with the references in the context of its schema", async () => {
+  await using started = await startRegistry();
+  const { rest, broker } = started;
+  await rest("POST /subjects/item/versions", record([{ name: "wrong", type: "long" }], "Item"));
+  await rest("POST /subjects/:.x:item/versions", record([ID], "Item"));
+  const references = [{ name: "Item", subject: "item", version: 1 }];
+  const { guid } = await rest("POST /subjects/:.x:t-value/versions", { ...record([{ name: "item", type: "Item" }]), references });
+  await broker.produce("t", [{ value: Buffer.from(`01${guid.replaceAll("-", "")}0e`, "hex") }]);
+  expect((await cli(broker, "consume", "t", "--decode", "--count", "1")).out).toContain('{"item":{"id":7}}');
+});
+
+test("the CLI deletes nothing through an alias, and keeps the alias when it removes a level", async () => {
+  await using started = await startRegistry();
+  const { rest, broker } = started;
+  await rest("POST /subjects/new/versions", record([ID]));
+  await rest("PUT /config/old", { alias: "new", compatibility: "FULL" });
+  expect((await cli(broker, "schema", "delete", "old", "--permanent", "--yes")).error).toContain('schemas of "new"');
+  expect(await rest("GET /subjects/new/versions")).toEqual([1]);
+  await cli(broker, "schema", "config", "old", "--compatibility", "DEFAULT");
+  expect(await rest("GET /config/old")).toEqual({ alias: "new", compatibilityLevel: "BACKWARD" });
+  expect((await cli(broker, "schema", "show", "old")).error).toContain('version 1 of "new"');
+});
+
+test("the subjects of a topic have the versions with which its records are encoded", async () => {
+  await using started = await startWithImport();
+  const { rest, broker } = started;
+  await rest("POST /subjects/key/versions", record([]));
+  await rest("PUT /config/t-key", { alias: "key" });
+  expect(await (await fetch(`http://127.0.0.1:${broker.adminAddress!.port}/v1/subjects?topic=t`)).json()).toMatchObject({
+    subjects: [{ subject: "t-key", latest: { id: 2 } }, { subject: "t-value", latest: { id: 1 } }],
+  });
 });

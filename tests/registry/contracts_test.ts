@@ -63,6 +63,22 @@ test("version -1 makes an earlier schema the latest one, and only once", async (
   expect(await register({ ...A, ...properties({ "confluent:version": "5" }) })).toMatchObject({ id: 5, version: 5 });
   expect(await register(record([]))).toMatchObject(properties({ "confluent:version": "6" }));
   expect(await started.rest("POST /subjects/a", record([]))).toMatchObject({ version: 6 });
+  await started.rest("PUT /config/a", { compatibility: "NONE" });
+  const again = { ...B, ...properties({ "confluent:version": "0" }) };
+  expect([await register(again), await register(again)]).toMatchObject([{ version: 7 }, { version: 7 }]);
+  expect(await started.rest("GET /subjects/a/versions/LATEST")).toMatchObject({ version: 7 });
+});
+
+test("a stranger cannot read the metadata in the settings of a context", async () => {
+  await using started = await startRegistry({
+    acls: [{ principal: "User:ANONYMOUS", operation: "alter-configs", resourceType: "cluster", resourceName: "kafka-cluster" }],
+  });
+  const { rest } = started;
+  expect(await rest("GET /config")).toEqual({ compatibilityLevel: "BACKWARD" });
+  for (const path of ["/config", "/contexts/.x/config"]) {
+    expect(await rest(`PUT ${path}`, { defaultMetadata: { properties: { key: "secret" } } })).toHaveProperty("defaultMetadata");
+    expect(await rest(`GET ${path}`)).toMatchObject({ error_code: 401 });
+  }
 });
 
 test("a registration can change only metadata or rules, and a lookup tells the versions apart", async () => {

@@ -42,8 +42,9 @@ export class SchemaEncoder {
     const { schemas, schemaParser } = this.#services;
     const { data, message, version: wanted = "latest" } = given;
     const registry = this.#registry ??= await schemas.current(this.#deadline);
-    const subject = subjectWith(registry, registry.aliased(storedName(given.subject ?? `${this.#topic}-${part}`)), wanted);
-    this.#access.checkVersion(registry, subject, wanted);
+    const named = storedName(given.subject ?? `${this.#topic}-${part}`);
+    const subject = subjectWith(registry, registry.aliased(named), wanted);
+    this.#access.checkVersion(registry, subject, wanted, named);
     const version = versionOf(registry, subject, wanted);
     try {
       if (splitSchemaId(part, new Uint8Array(), headers) !== null) {

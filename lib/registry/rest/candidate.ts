@@ -1,6 +1,7 @@
 /** A schema that a client has sent for a subject. Finds an equal version, and decides whether the schema may become a new one. */
 import { InvalidSchema, type ParsedSchema, type SchemaReference } from "../../formats/mod.ts";
 import {
+  addsToContract,
   contractOfNewVersion,
   type DataContract,
   fingerprintOf,
@@ -66,12 +67,12 @@ export class Candidate {
   /** Returns the version that makes a registration unnecessary. */
   registered(): Promise<SchemaVersion | undefined> {
     const { id, version } = this.body;
-    const { defaultMetadata, defaultRuleSet, overrideMetadata, overrideRuleSet } = this.#registry.config(this.schema.subject);
     const all = this.#registry.versions(this.schema.subject);
-    const numbered = version === -1 ? all.slice(-1) : all.filter((one) => (version ?? one.version) === one.version);
+    const wantsLatest = version === -1 || versionPropertyOf(this.body) === "0";
+    const numbered = wantsLatest ? all.slice(-1) : all.filter((one) => (version ?? one.version) === one.version);
     const versions = numbered.filter((one) => (id ?? one.id) === one.id);
     // A version from before such a setting may lack what the setting adds.
-    const hasAdditions = (defaultMetadata ?? defaultRuleSet ?? overrideMetadata ?? overrideRuleSet) !== undefined;
+    const hasAdditions = addsToContract(this.#registry.config(this.schema.subject));
     return hasAdditions ? this.#find(versions, [this.schema]) : this.lookUp(versions);
   }
 

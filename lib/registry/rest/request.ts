@@ -72,7 +72,7 @@ export class RegistryRequest {
   }
 
   get version(): VersionName {
-    const text = this.http.param("version")!.trim();
+    const text = this.http.param("version")!.trim().toLowerCase();
     if (text === "latest" || text === "-1") return "latest";
     if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= SCHEMA_ID_MAX) return Number(text);
     throw new RegistryError("invalid-version", `"${text}" is not a valid version: accepted are 1 to ${SCHEMA_ID_MAX}, and "latest"`);

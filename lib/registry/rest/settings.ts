@@ -1,5 +1,7 @@
 /** The routes below `/config` and `/mode`. Without a subject, they concern the context of the base URL. */
+import { ANONYMOUS } from "../../broker/mod.ts";
 import {
+  addsToContract,
   checkSubjectName,
   deleteConfig,
   deleteMode,
@@ -43,7 +45,10 @@ const ADVICE = "set defaultToGlobal=true for the one in effect";
 async function getConfig(request: RegistryRequest) {
   const { subject } = request;
   const registry = await request.registry();
-  if (inherits(request) || registry.ownConfig(subject) !== undefined) return registry.config(subject);
+  const config = registry.config(subject);
+  // Metadata and rules can hold secrets. Any user can read them through a subject, but a stranger must not.
+  if (request.call.caller.principal === ANONYMOUS && addsToContract(config)) request.access.check("describe", subject);
+  if (inherits(request) || registry.ownConfig(subject) !== undefined) return config;
   throw new RegistryError("no-config", `Subject "${subject}" has no compatibility level of its own: ${ADVICE}`);
 }
 

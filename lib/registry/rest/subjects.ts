@@ -73,7 +73,7 @@ async function listVersions(request: RegistryRequest) {
 
 function readVersion({ subject: named, version, access }: RegistryRequest, registry: Registry, withDeleted: boolean): SchemaVersion {
   const subject = subjectWith(registry, registry.aliased(named), version, withDeleted);
-  access.checkVersion(registry, subject, version);
+  access.checkVersion(registry, subject, version, named);
   return versionOf(registry, subject, version, withDeleted);
 }
 

@@ -52,6 +52,10 @@ export function contractOfNewVersion(registry: Registry, subject: string, sent: 
   return isNumbered ? withVersionProperty(contract, nextVersion(registry, subject)) : contract;
 }
 
+/** Returns whether settings add metadata or rules to new versions. */
+export const addsToContract = (config: SubjectConfig): boolean =>
+  (config.defaultMetadata ?? config.defaultRuleSet ?? config.overrideMetadata ?? config.overrideRuleSet) !== undefined;
+
 /** Adds a version. An equal schema in another subject has the same id. */
 export function addVersion(registry: Registry, schema: SubjectSchema, wanted: WantedNumbers): RegistryDecision<SchemaVersion> {
   const { subject } = schema;

@@ -9,6 +9,7 @@ import {
   REGISTRY_MODES,
   SCHEMA_ID_MAX,
   type SchemaVersion,
+  subjectWith,
   versionOf,
   versionsOf,
 } from "../../../registry/state/mod.ts";
@@ -84,10 +85,12 @@ export function subjectRoutes(api: Api, services: RegistryServices): void {
   }, async ({ query, caller, deadline }) => {
     const registry = await services.schemas.current(deadline);
     const access = new SubjectAccess(services.authorizer, caller);
+    // For a topic, the row describes the subject with which its records are encoded.
+    const usedFor = (name: string) => query.topic === undefined ? name : subjectWith(registry, registry.aliased(name), "latest");
     const names = (query.topic === undefined ? registry.subjects() : [`${query.topic}-key`, `${query.topic}-value`])
-      .filter((subject) => access.maySee(subject) && registry.versions(subject).length > 0);
+      .filter((name) => access.maySee(name) && access.maySee(usedFor(name)) && registry.versions(usedFor(name)).length > 0);
     const { rows, nextCursor } = pageByText(names, (subject) => subject, query);
-    const subjects = rows.map((subject) => subjectRow(registry, subject));
+    const subjects = rows.map((subject) => ({ ...subjectRow(registry, usedFor(subject)), subject }));
     return { status: 200, body: { subjects, registryEnabled: services.settings.schemaRegistryEnable, nextCursor } };
   });
 

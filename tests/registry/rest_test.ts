@@ -56,7 +56,7 @@ test("bad requests get Confluent's error codes", async () => {
     ["POST /subjects/a/versions", 42201, uses("missing")],
     ["GET /subjects/a/versions/0", 42202],
     ["PUT /config", 42203, { compatibility: "SIDEWAYS" }],
-    ["PUT /config/a", 42203, { compatibility: "NONE", normalise: true }],
+    ["PUT /config/a", 42203, { compatibility: "NONE", normalise: false }],
     ["PUT /mode", 42204, { mode: "X" }],
     ["PUT /mode", 42205, { mode: "IMPORT" }],
     ["POST /subjects/b/versions", 42205, { ...record([]), id: 7 }],
@@ -75,6 +75,7 @@ test("bad requests get Confluent's error codes", async () => {
     ["PUT /config", 42203, { validateFields: true }],
     ["PUT /config", 42203, { compatibilityPolicy: "LENIENT" }],
     ["PUT /mode", 42204, {}],
+    ["PUT /config", 400, '{"defaultMetadata":{"properties":{"__proto__":"a"}}}'],
     ["PUT /subjects", 405],
   ];
   for (const [request, error_code, body] of cases) {

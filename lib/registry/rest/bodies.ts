@@ -19,9 +19,9 @@ const optional = <T extends z.ZodType>(type: T) => type.nullish().transform((val
 const named = <const T extends readonly string[]>(names: T) => z.string().toUpperCase().pipe(z.enum(names));
 const isUnused = (value: unknown): boolean => !value || JSON.stringify(value) === "[]";
 const unsupported = z.unknown().refine(isUnused, "Barnabas does not support it: leave it out").optional();
-/** Returns an object that refuses other fields, unless they are unused. */
+/** Returns an object that refuses other fields, unless they are null. */
 const closed = <T extends z.ZodRawShape>(shape: T) =>
-  z.object(shape).catchall(z.unknown().refine(isUnused, `It is unknown: use only ${Object.keys(shape).join(", ")}`));
+  z.object(shape).catchall(z.null(`It is unknown: use only ${Object.keys(shape).join(", ")}`));
 
 const texts = z.array(z.string());
 const properties = z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String));
@@ -109,7 +109,9 @@ function validated<T extends z.ZodType>(text: string, shape: T, kind: RegistryEr
 function parse(text: string): unknown {
   let count = 0;
   try {
-    return JSON.parse(text, (_key, value) => {
+    return JSON.parse(text, (key, value) => {
+      // Validation would drop it silently.
+      if (key === "__proto__") throw new Error('it has the name "__proto__"');
       if (++count > VALUES_MAX) throw new Error(`it has more than ${VALUES_MAX} values`);
       return value;
     });

@@ -36,6 +36,20 @@ export const HOSTILE: readonly [name: string, call: () => unknown, error: string
   ["many subschemas", () => parse(`{"allOf":[${"{},".repeat(170_000)}{}]}`), "too many"],
   ["many properties", () => parse({ properties: named(18_000, () => ({ type: "string" })) }), "too many"],
   ["many long ids", () => parse({ $id: "x".repeat(2000) + "/", allOf: list(5000, (i) => ({ $id: `${i}` })) }), "too many"],
+  [
+    "many faults below a long name",
+    () => parse({ properties: { ["x".repeat(300_000)]: { allOf: list(7000, () => ({ type: 1 })) } } }),
+    "too many",
+  ],
+  [
+    "schemas in the values of nested enums",
+    () =>
+      parse({
+        ...list(90, () => 0).reduce((inner) => ({ enum: [1, inner] }), { x: list(200_000, () => 1) } as object),
+        allOf: list(90, (i) => ({ $ref: `#${"/enum/1".repeat(i)}` })),
+      }),
+    "too many",
+  ],
   ["a long chain", () => parse(chain(3000, (next) => next, {})), "levels"],
   ["exponential failures", () => encode(doubling(false), 1), STEPS],
   ["exponential reads of a string", () => encode(doubling({ minLength: 1 }), "x".repeat(500_000)), STEPS],

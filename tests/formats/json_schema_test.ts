@@ -94,6 +94,9 @@ test.each<[unknown, unknown, unknown, string]>([
   [{ ...draft("-06"), const: 1, if: true, then: false }, 1, 2, "enum"],
   [{ $ref: "#a", maximum: 0, definitions: { a: { $id: "#a", ...integer } } }, 1, "", "type"],
   [{ ...DRAFT_2020, $ref: "#a", maximum: 0, $defs: { a: { $anchor: "a" } } }, 0, 1, "maximum"],
+  [{ $ref: "#a", components: { list: [{ $id: "#a", ...integer }] } }, 1, "", "type"],
+  [{ ...DRAFT_2020, $ref: "#a", components: { a: { $anchor: "a", items: { $ref: "#a" }, type: "array" } } }, [[]], [1], "#/0"],
+  [{ pattern: "\\p{sc=Hrkt}" }, 1, "a", "pattern"],
   [{ ...draft("/2019-09"), $recursiveAnchor: true, type: "array", items: { $recursiveRef: "#" } }, [[]], [[1]], "#/0/0"],
   [{ ...DRAFT_2020, allOf: [{ properties: { a: {} } }], unevaluatedProperties: false }, { a: 1 }, { b: 1 }, "#/b"],
 ])("encode() validates with %j", (schema, good, bad, message) => {

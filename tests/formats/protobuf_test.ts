@@ -13,6 +13,7 @@ const base64 = (file: MessageInitShape<typeof FileDescriptorProtoSchema>) =>
 const descriptor = (text: string) => fromBinary(FileDescriptorProtoSchema, Buffer.from(parse(text).formatted("serialized")!, "base64"));
 
 const NAMES = { reader: "the new schema", writer: "version 1" };
+const CLOSED = 'edition = "2023"; enum E { option features.enum_type = CLOSED; X = 1; }';
 const flat = (text: string) => text.replace(/\s+/g, " ").trim();
 
 /** Returns the message of a refusal, or "accepted". Other errors fail the test. */
@@ -83,6 +84,10 @@ describe("parseProtobuf()", () => {
     [`${P3} message A-1 { A-1 a-b = 1; }`, "invalid name"],
     [`${P3} message A {} service A { rpc Get (B) returns (A); }`, "unknown type B"],
     [`${P3} option features.enum_type = CLOSED;`, "has features"],
+    ['edition = "2023"; message A { int32 a = 1 [features.field_presence = IMPLICIT, default = 3]; }', "implicit presence"],
+    [`${CLOSED} message A { message B { E e = 1 [features.field_presence = IMPLICIT]; } }`, "A.B.e cannot use this closed enum"],
+    [`${CLOSED} message A { map<string, E> e = 1; }`, "closed enum"],
+    ['edition = "2023"; message A { oneof o { int32 a = 1 [features.field_presence = LEGACY_REQUIRED]; } }', "is in a oneof"],
     ['edition = "2023"; enum E { A = 1; }', "number 0"],
   ])("keeps a stored %s working, but names its defect", (text, message) => {
     const schema = parse(text);
@@ -97,8 +102,18 @@ describe("parseProtobuf()", () => {
     `${P3} import "confluent/meta.proto"; message A { A a = 1 [(confluent.field_meta) = { doc: ["a", "b"] }]; }`,
     `${P3} package my-shop; enum E { LOST = -1; NEW = 0; } message A { E e = 1; }`,
     "message A { optional A a_b = 1; optional A aB = 2; }",
-    'edition = "2023"; enum E { option features.enum_type = CLOSED; A = 1; }',
+    `${CLOSED} enum F { option features.enum_type = CLOSED; Z = 0; } message A { E e = 1; repeated E l = 2; map<string, F> m = 3; }`,
   ])("finds no defect in %s", (text) => expect(parse(text).defects()).toEqual([]));
+
+  test("keeps the enums of an edition open after its text has lost the first line", () => {
+    const [message, constants] = ["message A { E e = 1; }", "enum E { Z = 0; }"];
+    const stored = (text: string, references = {}) => parse(`edition = "2023"; ${text}`, references).normalized();
+    const references = { e: stored(constants) };
+    for (const schema of [parse(stored(message + constants)), parse(stored(`import "e"; ${message}`, references), references)]) {
+      expect(schema.decode(Uint8Array.of(0, 8, 7))).toBe('{"e":7}');
+    }
+    expect(parse(`syntax = "proto2"; message A { optional E e = 1; } ${constants}`).decode(Uint8Array.of(0, 8, 7))).toBe("{}");
+  });
 
   test("does not count the defects of a reference", () => {
     expect(parse(`${P3} import "e"; message A { E e = 1; }`, { e: `${P3} enum E { X = 1; }` }).defects()).toEqual([]);

@@ -4,7 +4,7 @@
  */
 import { type Schema, validate } from "@cfworker/json-schema";
 import { InvalidSchema } from "../format.ts";
-import { isJsonObject, type JsonObject, member } from "../json_text.ts";
+import { isJsonObject, type Json, type JsonObject, member } from "../json_text.ts";
 import { type Draft, draftOf, isUnchecked, listsDependencies, syntaxOf } from "./keywords.ts";
 import { ANYTHING, appliedInPlace, Budget, cached, detach, type Keywords, Node, NOTHING, shortened, sortedSet, UNKNOWN } from "./node.ts";
 
@@ -51,6 +51,8 @@ class Graph {
   /** Resources by URL and by the name of the reference. */
   readonly #resources = new Map<string, Resource>();
   readonly #dynamicAnchors: { name: string; node: Node; resource: Resource }[] = [];
+  /** The anchors of a document, also those below unknown keywords. */
+  readonly #allAnchors = new Map<Resource, Map<string, JsonObject>>();
   readonly #links: { node: Node; ref: string; dynamic: boolean; resource: Resource; at: string }[] = [];
   /** The faults of each subschema of the main document. */
   readonly #faults = new Map<Node, string[]>();
@@ -105,8 +107,10 @@ class Graph {
     return resource;
   }
 
-  #add(json: unknown, outer: Resource, at: string): Node {
+  #add(json: unknown, outer: Resource, path: string): Node {
     this.#budget.spend(10);
+    // The paths of all subschemas repeat this one.
+    const at = shortened(path);
     if (typeof json === "boolean") return json ? ANYTHING : NOTHING;
     if (!isJsonObject(json)) {
       const broken = new Node({ allOf: [UNKNOWN] });
@@ -127,9 +131,7 @@ class Graph {
     const text = (keyword: string) => syntaxOf(keyword, resource.draft) && typeof json[keyword] === "string" ? json[keyword] : undefined;
     const dynamicName = json["$recursiveAnchor"] === true ? "" : text("$dynamicAnchor");
     if (dynamicName !== undefined) this.#dynamicAnchors.push({ name: dynamicName, node, resource });
-    // Schemas mix the anchors of different drafts.
-    const names = [idOf(json, 4)[1], idOf(json, 7)[1], json["$anchor"], dynamicName];
-    for (const name of names) if (name && typeof name === "string") resource.anchors.set(name, node);
+    for (const name of [...anchorsOf(json), dynamicName]) if (name) resource.anchors.set(name, node);
     for (const keyword of ["$ref", "$recursiveRef", "$dynamicRef"]) {
       const ref = text(keyword);
       if (ref !== undefined) this.#links.push({ node, ref, dynamic: keyword !== "$ref", resource, at: `${at}/${keyword}` });
@@ -158,7 +160,7 @@ class Graph {
         if (isChecked) checked.push(added);
         return added;
       };
-      if (syntax.holds === "constraint") written[keyword] = Array.isArray(value) ? sortedSet(value) : value;
+      if (syntax.holds === "constraint") written[keyword] = value;
       else if (syntax.holds === "schemas") written[keyword] = Array.isArray(value) ? value.map(add) : add(value);
       else if (syntax.holds === "named") {
         const named = new Map(Object.entries(value as JsonObject).map(([name, child]) => [name, add(child, name)]));
@@ -205,10 +207,14 @@ class Graph {
     } catch {
       return "which is not a valid URL: write % as %25";
     }
-    const scopes = [resource, resource.document ?? resource];
+    const document = resource.document ?? resource;
+    const scopes = [resource, document];
     if (fragment !== "" && !fragment.startsWith("/")) {
       const [anchored] = scopes.flatMap(({ anchors }) => anchors.get(fragment) ?? []);
-      return anchored ?? "but no schema has this anchor: add the anchor, or correct the name";
+      if (anchored) return anchored;
+      const json = cached(this.#allAnchors, document, () => findAnchors(document.json, new Map())).get(fragment);
+      if (json) return this.#add(json, document, `${document.name}#${fragment}`);
+      return "but no schema has this anchor: add the anchor, or correct the name";
     }
     // Confluent's registry is this lenient.
     const pointers = [fragment, fragment.replace(/^\/\$defs\//, "/definitions/").replace(/\/$/, "").replaceAll("+", " ")];
@@ -267,6 +273,8 @@ class Graph {
     }
     node.weight = weightOf(Object.values(k)) + (k.multipleOf ? 5 : 0);
     this.#budget.spend(node.weight);
+    // Sorting prints the values, so it follows the count of their size.
+    for (const key of ["type", "enum", "required"] as const) if (k[key]) Object.assign(k, { [key]: sortedSet(k[key] as Json[]) });
     return node.height;
   }
 }
@@ -275,6 +283,18 @@ class Graph {
 function idOf(json: unknown, draft: Draft): string[] {
   const id = isJsonObject(json) && json[draft === 4 ? "id" : "$id"];
   return typeof id === "string" ? id.split("#", 2) : [];
+}
+
+/** Schemas mix the anchors of different drafts. */
+function anchorsOf(json: JsonObject): string[] {
+  return [idOf(json, 4)[1], idOf(json, 7)[1], json["$anchor"]].filter((name) => typeof name === "string");
+}
+
+function findAnchors(json: unknown, found: Map<string, JsonObject>): Map<string, JsonObject> {
+  if (typeof json !== "object" || json === null) return found;
+  if (isJsonObject(json)) { for (const name of anchorsOf(json)) found.set(name, json); }
+  for (const child of Object.values(json)) findAnchors(child, found);
+  return found;
 }
 
 function weightOf(value: unknown): number {

@@ -1,5 +1,5 @@
 /** Reads the patterns of JSON schemas: the syntax of ECMA-262, and a few forms that generators copy from Python, Java and Go. */
-import { type AST, RegExpParser, RegExpSyntaxError, visitRegExpAST } from "@eslint-community/regexpp";
+import { type AST, RegExpParser, visitRegExpAST } from "@eslint-community/regexpp";
 import { type Budget, cached, type Keywords, type Node, shortened } from "./node.ts";
 import { Regex } from "./regex.ts";
 
@@ -43,7 +43,8 @@ export class Patterns {
         const pattern = new RegExpParser({ ecmaVersion: 2025 }).parsePattern(translated, 0, translated.length, { unicode });
         if (!hasUnknownEscape(pattern)) return new Regex(pattern, unicode, this.budget);
       } catch (error) {
-        if (!(error instanceof RegExpSyntaxError)) throw error;
+        // The runtime can refuse a Unicode property that the parser knows.
+        if (!(error instanceof SyntaxError)) throw error;
         problem ||= error.message.slice(error.message.lastIndexOf(": ") + 2);
       }
     }

@@ -1,5 +1,7 @@
 /** Finds the numbers and names that protoc refuses. Confluent's registry accepts most of them, so they are only defects. */
 
+import type { DescMessage } from "@bufbuild/protobuf";
+import { FeatureSet_FieldPresence as Presence } from "@bufbuild/protobuf/wkt";
 import type { Spend } from "./limits.ts";
 import { unquote } from "./strings.ts";
 import { type Block, type Constant, numberMax, optionValue } from "./tree.ts";
@@ -40,6 +42,22 @@ export function checkJsonNames(names: readonly string[], scope: string, report: 
     if (seen.has(name)) report(scope, `has two fields with the JSON name "${name.slice(0, 100)}": rename one`);
     seen.add(name);
   }
+}
+
+/** Finds the features that keep a serializer from loading the descriptor of an edition. */
+export function checkFeatures({ typeName, fields, nestedMessages, file }: DescMessage, report: Report): void {
+  for (const { name, presence, proto, oneof, fieldKind, enum: type } of fields) {
+    const path = `.${typeName}.${name}`;
+    const isImplicit = presence === Presence.IMPLICIT && fieldKind !== "list";
+    if (isImplicit && Object.hasOwn(proto, "defaultValue")) report(path, "has implicit presence and a default value: remove one of them");
+    // An imported enum can be open in its source, although its stored text lacks the edition.
+    const isClosed = type?.file === file && !type.open;
+    if (isClosed && (fieldKind === "map" ? type.values[0]!.number !== 0 : isImplicit)) {
+      report(path, "cannot use this closed enum: use an open one");
+    }
+    if (oneof && proto.options?.features?.fieldPresence) report(path, "is in a oneof: remove its features.field_presence");
+  }
+  for (const message of nestedMessages) checkFeatures(message, report);
 }
 
 /** Returns why a message with the option `map_entry` cannot hold the entries of a map. */

@@ -3,13 +3,13 @@
 import { create, createFileRegistry, type DescFile, type DescMessage, type Registry } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { InvalidSchema, type SchemaSource } from "../format.ts";
-import type { Report } from "./checks.ts";
+import { checkFeatures, type Report } from "./checks.ts";
 import { readTree } from "./from_descriptor.ts";
 import { explained, type Spend } from "./limits.ts";
 import { encodeOptions } from "./options.ts";
 import { Symbols } from "./symbols.ts";
 import { DescriptorBuilder } from "./to_descriptor.ts";
-import type { ProtoFile } from "./tree.ts";
+import { isEdition, type ProtoFile } from "./tree.ts";
 import { COMMON_FILES, STANDARD_FILES } from "./well_known.ts";
 
 /** Text has no file name. Confluent's descriptors have this one. */
@@ -34,6 +34,8 @@ export function link(tree: ProtoFile, references: SchemaSource["references"], sp
 function linkAfter(paths: readonly string[], tree: ProtoFile, references: SchemaSource["references"], spend: Spend): Linked {
   const symbols = new Symbols(spend);
   const ignore: Report = () => {};
+  /** Files without a first line. They can be editions, whose enums are open. */
+  const unmarked = new Set<string>();
   const load = (path: string, importers: readonly string[]): void => {
     spend(importers.length);
     if (symbols.files.has(path) || importers.includes(path)) return;
@@ -50,12 +52,14 @@ function linkAfter(paths: readonly string[], tree: ProtoFile, references: Schema
     // Many schemas import a file only for its options, and have no reference to it.
     if (text === undefined) return;
     const imported = within(title, () => readTree(text, spend));
+    if (imported.syntax === "") unmarked.add(path);
     for (const inner of imported.imports) load(inner.path, chain);
     within(title, () => new DescriptorBuilder(path, imported, symbols, spend, ignore));
   };
   for (const path of [...paths, ...tree.imports.map(({ path }) => path)]) load(path, []);
   let name = FILE_NAME;
   while (symbols.files.has(name)) name += "_";
+  if (tree.syntax === "") unmarked.add(name);
   const defects = new Set<string>();
   const report: Report = (declaration, problem) => {
     spend(30);
@@ -66,7 +70,12 @@ function linkAfter(paths: readonly string[], tree: ProtoFile, references: Schema
   const registry = explained(InvalidSchema, "the schema is invalid", () => createFileRegistry(files));
   for (const file of registry.files) file.messages.forEach(separateNames);
   for (const site of optionSites) encodeOptions(site, symbols, registry, spend);
-  return { symbols, registry, file: registry.getFile(name)!, defects: [...defects] };
+  for (const type of registry) {
+    if (type.kind === "enum" && type.file.proto.syntax === "" && unmarked.has(type.file.proto.name)) Object.assign(type, { open: true });
+  }
+  const file = registry.getFile(name)!;
+  if (isEdition(tree.syntax)) { for (const message of file.messages) checkFeatures(message, report); }
+  return { symbols, registry, file, defects: [...defects] };
 }
 
 /** Gives `a_b` and `aB` their own properties and JSON names. The library would mix up their values. */

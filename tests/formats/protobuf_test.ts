@@ -115,6 +115,15 @@ describe("parseProtobuf()", () => {
     expect(parse(`syntax = "proto2"; message A { optional E e = 1; } ${constants}`).decode(Uint8Array.of(0, 8, 7))).toBe("{}");
   });
 
+  test.each([
+    ["message B { bytes b = 1 [features.field_presence = IMPLICIT, default = LONG]; }", {}, "0a00"],
+    ["message B { extensions 1; } extend B { bytes b = 1 [default = LONG]; }", { "[b]": "" }, "0a020a00"],
+  ])("counts a long default for each message: %s", (text, item, bytes) => {
+    const schema = parse(`edition = "2023"; message A { repeated B list = 1; } ${text.replace("LONG", `"${"x".repeat(10_000)}"`)}`);
+    expect(() => schema.encode(JSON.stringify({ list: Array(500).fill(item) }))).toThrow("too large");
+    expect(() => schema.decode(Buffer.from(`00${bytes.repeat(500)}`, "hex"))).toThrow("too large");
+  });
+
   test("does not count the defects of a reference", () => {
     expect(parse(`${P3} import "e"; message A { E e = 1; }`, { e: `${P3} enum E { X = 1; }` }).defects()).toEqual([]);
   });

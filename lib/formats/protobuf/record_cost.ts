@@ -25,6 +25,8 @@ const LONGS: readonly unknown[] = [INT64, UINT64, SINT64, FIXED64, SFIXED64];
 /** A field, or the key or value of a map. */
 interface Slot {
   readonly name: string;
+  readonly kind?: "field" | "extension";
+  readonly proto?: DescField["proto"];
   readonly fieldKind?: DescField["fieldKind"];
   readonly scalar?: ScalarType | undefined;
   readonly enum?: DescEnum | undefined;
@@ -50,9 +52,10 @@ export function shapeOf(type: DescMessage): Shape {
   if (!shapes.has(type)) {
     const { fields } = type;
     const text = fields.reduce((sum, field) => sum + field.name.length + (field.enum?.values[0]?.name.length ?? 0), 0);
+    const defaults = fields.reduce((sum, field) => sum + field.proto.defaultValue.length, 0);
     shapes.set(type, {
       // Objects with many properties are slower.
-      steps: 10 + fields.length * (fields.length > 60 ? 6 : 1.5) + text / 16,
+      steps: 10 + fields.length * (fields.length > 60 ? 6 : 1.5) + text / 16 + defaults / 4,
       byNumber: new Map(fields.map((field) => [field.number, field])),
       byName: new Map(fields.flatMap((field) => [[field.name, field], [field.jsonName, field]])),
     });
@@ -60,9 +63,9 @@ export function shapeOf(type: DescMessage): Shape {
   return shapes.get(type)!;
 }
 
-/** Returns the cost of one value. The library searches the constants of an enum one by one. */
-export function fieldSteps({ enum: type, scalar }: Slot): number {
-  if (!type) return LONGS.includes(scalar) || scalar === BYTES ? 15 : 7;
+/** Returns the cost of one value. The library searches the constants of an enum one by one, and parses the default of an extension each time. */
+export function fieldSteps({ enum: type, scalar, kind, proto }: Slot): number {
+  if (!type) return (LONGS.includes(scalar) || scalar === BYTES ? 15 : 7) + (kind === "extension" ? 2 * proto!.defaultValue.length : 0);
   if (!enumSteps.has(type)) {
     enumSteps.set(
       type,

@@ -55,7 +55,7 @@ export function shapeOf(type: DescMessage): Shape {
     const defaults = fields.reduce((sum, field) => sum + field.proto.defaultValue.length, 0);
     shapes.set(type, {
       // Objects with many properties are slower.
-      steps: 10 + fields.length * (fields.length > 60 ? 6 : 1.5) + text / 16 + defaults / 4,
+      steps: 10 + fields.length * (fields.length > 60 ? 6 : 1.5) + text / 16 + defaults / 2,
       byNumber: new Map(fields.map((field) => [field.number, field])),
       byName: new Map(fields.flatMap((field) => [[field.name, field], [field.jsonName, field]])),
     });

@@ -16,6 +16,9 @@ const schemaWithId = (id: number) => record([ID, ...Array.from({ length: 15 }, (
 if (!isTiny) await fillPageCache();
 const broker = await startBarnabas(["--schema-registry-listen", address]);
 try {
+  await using admin = await Admin.connect({ bootstrapServers: broker.bootstrap });
+  // Otherwise the node would load the schemas one by one, to check the produced records.
+  await admin.createTopics([{ name: "_schemas", configs: { "allow.loss.of": "schemas" } }]);
   await using producer = await Producer.connect({ bootstrapServers: broker.bootstrap, lingerMs: 0 });
   for (let id = 1; id <= SCHEMA_COUNT; id++) {
     const name = { subject: `s${id}`, version: 1 };
@@ -27,7 +30,6 @@ try {
   const { length } = await rest("GET /subjects");
   console.log(`Loaded ${length} schemas in ${(performance.now() - startedAt).toFixed(0)} ms`);
 
-  await using admin = await Admin.connect({ bootstrapServers: broker.bootstrap });
   const requireSchema = async (name: string) => {
     await rest(`POST /subjects/${name}-value/versions`, schemaWithId(1));
     const changes = [{ name: "confluent.value.schema.validation", operation: "set", value: "true" }] as const;

@@ -214,6 +214,23 @@ async function expectAfterStart(disk: Disk, values: readonly string[]): Promise<
   await storage.close(deadline(io));
 }
 
+test("the removal of leftovers after a start leaves the directory of a deletion in progress alone", async () => {
+  const { disk, inner, kill, holdNext } = holdingDisk();
+  const io = testIo(disk);
+  const storage = await openStorage(io, SETTINGS, DIRECTORY);
+  await fill(storage.createLog(id(1), SMALL), ["old", "older"]);
+  await storage.checkpoint();
+  await storage.close(deadline(io));
+  const next = testIo(disk);
+  const again = await openStorage(next, SETTINGS, DIRECTORY);
+  const held = holdNext();
+  again.deleteLog(id(1), deadline(next)).catch(() => {});
+  await held;
+  for (let i = 0; i < 100; i++) await nextTurn(next);
+  await kill();
+  await expectAfterStart(inner, ["old", "older"]);
+});
+
 test("a new log does not write to the removed files of its predecessor after recovery has repeated the deletion", async () => {
   const { disk, inner, kill } = holdingDisk();
   const io = testIo(disk);

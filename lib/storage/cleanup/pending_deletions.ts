@@ -187,7 +187,8 @@ export class PendingDeletions {
       for (const { name, kind } of await this.#list(path)) {
         if (kind !== "directory") continue;
         if (!/^\d+\.\d+\.deleted$/.test(name) && (!/^\d+$/.test(name) || this.#isUsed(topic, name))) continue;
-        await this.#removeDirectory(`${path}/${name}`);
+        // A deletion in progress may not be durable yet, and a write to its files may still run.
+        if (!this.#vacating.has(`${path}/${name}`)) await this.#removeDirectory(`${path}/${name}`);
       }
     }
   }

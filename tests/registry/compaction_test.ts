@@ -53,6 +53,28 @@ test("a schema is found if compaction replaces its record during the read", asyn
   expect((await copy.current(soon())).withId(1)).toHaveLength(1);
 });
 
+test("a node that loads the registry does not miss a tombstone that expires meanwhile", async () => {
+  await using started = await start();
+  const { rest, topic, copy, compact, soon } = started;
+  const configure = async (...levels: readonly string[]) => {
+    for (const compatibility of levels) {
+      await rest("PUT /config", { compatibility });
+      await compact();
+    }
+  };
+  await configure("NONE", "FULL");
+  const { end } = topic;
+  let passes = 0;
+  topic.end = async (deadline) => {
+    if (++passes === 2) {
+      for (const query of ["", "?permanent=true"]) await rest(`DELETE /subjects/b${query}`);
+      await configure("NONE", "FULL", "NONE");
+    }
+    return end(deadline);
+  };
+  expect((await copy.current(soon())).subjects()).toEqual(["a"]);
+});
+
 test("the registry works after compaction has removed the last records of _schemas", async () => {
   await using started = await start();
   const { cluster, rest, topic, copy, compact, soon } = started;

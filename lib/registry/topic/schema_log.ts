@@ -171,6 +171,7 @@ export class SchemaLog {
       const end = await this.#topic.end(this.#requestDeadline());
       if (end === null) return void (this.#copy = this.#emptyCopy());
       if (this.#io.clock.mono() < this.#tooLargeAt + TOO_LARGE_RETRY_MS) throw tooLarge();
+      const before: Copy | null = copy;
       if (copy === null || copy.generation !== end.generation || copy.offset > end.offset) {
         copy = this.#emptyCopy(end.generation, await this.#topic.startOffset(this.#requestDeadline()));
       }
@@ -178,8 +179,8 @@ export class SchemaLog {
         this.#copy = copy;
         return await this.#restoreTexts(copy);
       }
-      // A removed record may have a successor after `end`. It may also be a tombstone for something that the copy in use has.
-      if (copy === this.#copy) copy = null;
+      // A removed record may have a successor after `end`. It may also be a tombstone for something that an earlier pass has read.
+      if (copy === before) copy = null;
     }
   }
 

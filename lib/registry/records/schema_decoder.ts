@@ -51,7 +51,7 @@ export class SchemaDecoder {
   readonly #access: SubjectAccess;
   readonly #deadline: Deadline;
   readonly #found = { key: new Map<SchemaId, FoundSchema>(), value: new Map<SchemaId, FoundSchema>() };
-  /** Number of ids that only other subjects than those of the topic have. Only the first one waits for a newer copy of the registry. */
+  /** Number of ids that were found outside the topic's subjects. Only the first of them waits for an update of the registry. */
   #foreignIds = 0;
   /** The registry in which an id was missing, and the problem of such ids. Further ids cause no request to the leader of `_schemas`. */
   #afterMiss: { readonly registry: Registry; readonly problem: string } | null = null;

@@ -163,7 +163,7 @@ export function setConfig(registry: Registry, subject: string, changes: Fields):
   return { records: [{ keytype: "CONFIG", subject, value }], reply: value };
 }
 
-/** Returns whether a name has settings and a mode even if nobody has set them. */
+/** Returns true for the default context and the global context. They always have a compatibility level and a mode. */
 export const hasDefaults = (name: string): boolean => name === "" || name === GLOBAL_CONTEXT;
 
 /** Replies with the former settings. */

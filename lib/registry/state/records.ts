@@ -29,10 +29,10 @@ export interface SubjectConfig {
   readonly validateNewSchemas?: boolean;
   /** The subject that requests for this subject use instead. */
   readonly alias?: string;
-  /** What a new version gets unless it has a property or rule of the same name. */
+  /** Metadata and rules that are added to each new version. Its own properties and rules win if the names are equal. */
   readonly defaultMetadata?: Metadata;
   readonly defaultRuleSet?: RuleSet;
-  /** What a new version gets in any case. */
+  /** Metadata and rules that are added to each new version. They replace its own properties and rules if the names are equal. */
   readonly overrideMetadata?: Metadata;
   readonly overrideRuleSet?: RuleSet;
 }

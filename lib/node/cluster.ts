@@ -160,7 +160,8 @@ function inSyncController(io: Io, controller: () => NodeController): InSyncContr
 /** Reason that is passed to `KafkaServer.refuseClients` while the disk is stalled. */
 export const DISK_STALLED = "the disk does not respond, and other brokers have taken over";
 const CHECK_NETWORK = "Check the network between this node and the other nodes";
-const OUTDATED = `other brokers have newer metadata, and the controller's update has not arrived. ${CHECK_NETWORK}`;
+const OUTDATED =
+  `other brokers have newer metadata, which this node has not received or cannot store. ${CHECK_NETWORK}, and its free disk space`;
 const ISOLATED = `this broker cannot reach the controller. ${CHECK_NETWORK}`;
 
 export interface HealthDependencies {

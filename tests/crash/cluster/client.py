@@ -12,9 +12,10 @@ import select
 import sys
 import time
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 BOOTSTRAP, TOPIC, PARTITIONS = os.environ["BOOTSTRAP"], os.environ["TOPIC"], int(os.environ["PARTITIONS"])
+LEADER_CHANGED = (KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError.LEADER_NOT_AVAILABLE, KafkaError.OFFSET_NOT_AVAILABLE)
 
 
 def stopped():
@@ -74,9 +75,21 @@ def group():
     consumer.close()
 
 
+def high_watermark(consumer, partition):
+    """Asks again after a leader change, which librdkafka does not do for this call. A preferred leader may take over at any time."""
+    until = time.monotonic() + 30
+    while True:
+        try:
+            return consumer.get_watermark_offsets(TopicPartition(TOPIC, partition), timeout=30)[1]
+        except KafkaException as error:
+            if error.args[0].code() not in LEADER_CHANGED or time.monotonic() > until:
+                raise
+            consumer.list_topics(TOPIC, timeout=30)
+
+
 def consume():
     consumer = Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": "all", "enable.auto.commit": False, "check.crcs": True})
-    ends = {p: consumer.get_watermark_offsets(TopicPartition(TOPIC, p), timeout=30)[1] for p in range(PARTITIONS)}
+    ends = {p: high_watermark(consumer, p) for p in range(PARTITIONS)}
     consumer.assign([TopicPartition(TOPIC, p, 0) for p in range(PARTITIONS)])
     position = {p: 0 for p in range(PARTITIONS)}
     while any(position[p] < ends[p] for p in ends):

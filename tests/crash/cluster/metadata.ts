@@ -1,7 +1,7 @@
 /** Creates topics, and finds the leaders, with the project's own protocol module. Works with any Kafka cluster. */
 import { ask, send } from "../../../bench/support/wire.ts";
 import { CreateTopics, DescribeCluster, DescribeQuorum, errorName, ListOffsets, Metadata } from "../../../lib/protocol/mod.ts";
-import type { Cluster } from "./nodes.ts";
+import { type Cluster, NODES } from "./nodes.ts";
 
 interface Partition {
   readonly partitionIndex: number;
@@ -11,6 +11,8 @@ interface Partition {
 }
 
 const toAssignment = (brokerIds: readonly number[], partitionIndex: number) => ({ partitionIndex, brokerIds });
+
+const isFullyInSync = ({ leaderId, isrNodes }: Partition): boolean => leaderId > 0 && isrNodes.length === NODES.length;
 
 const TRY_AGAIN_MS = 50;
 const WAIT_MS = 60_000;
@@ -70,12 +72,12 @@ export async function brokersOf(cluster: Cluster, node: number): Promise<readonl
   return brokers.map(({ brokerId }) => brokerId);
 }
 
-/** Waits until all replicas of the topics are in sync. */
+/** Waits until all replicas of the topics are in sync. Asks every node, because one that is still recovering may not know that it was left out. */
 export async function allInSync(cluster: Cluster, topics: readonly string[]): Promise<void> {
   for (const topic of topics) {
     await eventually(`in-sync replicas of ${topic}`, async () => {
-      const partitions = await partitionsOf(cluster, 1, topic);
-      return partitions.length > 0 && partitions.every(({ leaderId, isrNodes }) => leaderId > 0 && isrNodes.length === 3) ? true : null;
+      const views = await Promise.all(NODES.map((node) => partitionsOf(cluster, node, topic)));
+      return views.every((partitions) => partitions.length > 0 && partitions.every(isFullyInSync)) ? true : null;
     });
   }
 }

@@ -14,6 +14,7 @@ const stored = (subject: string, id: number, fields: object = {}) => ({
   ...removal(subject),
   value: JSON.stringify({ subject, version: 1, id, schema: '"int"', deleted: false, ...fields }),
 });
+const large = (id: number) => stored(`s${id}`, id, { schemaType: "JSON", schema: JSON.stringify({ title: `${id}`.padEnd(450_000) }) });
 const once = (source: Broker, target: Broker, ...args: string[]) =>
   cli(target, "mirror", "--once", "--from", String(source.bootstrapServers), ...args);
 
@@ -68,7 +69,6 @@ test("mirror.round() follows registrations and permanent deletions in the source
 });
 
 test("mirror --once reports the schemas for which the target answers with status 507", async () => {
-  const large = (id: number) => stored(`s${id}`, id, { schemaType: "JSON", schema: JSON.stringify({ title: `${id}`.repeat(450_000) }) });
   await using source = await startSource([large(1)]);
   for (const id of [2, 3, 4]) await source.produce("_schemas", [large(id)]);
   await using target = await startRegistry({ settings: { "memory.limit.bytes": "50000000" } });
@@ -76,6 +76,16 @@ test("mirror --once reports the schemas for which the target answers with status
   expect(String((await target.rest("GET /schemas/ids/4")).error_code)).toStartWith("507");
   await source.produce("_schemas", [removal("s1")]);
   expect(await once(source, target.broker)).toMatchObject({ code: 0 });
+});
+
+test("mirror names an amount of memory with which the target holds a large registry and accepts new schemas", async () => {
+  await using source = await startSource([large(1)]);
+  for (let id = 2; id <= 20; id++) await source.produce("_schemas", [large(id)]);
+  await using unlimited = await startBroker();
+  expect(await once(source, unlimited)).toMatchObject({ code: 0, error: expect.stringContaining("needs about 512 MiB of memory") });
+  await using target = await startRegistry({ settings: { "memory.limit.bytes": String(512 * 2 ** 20) } });
+  expect(await once(source, target.broker)).toMatchObject({ code: 0, error: "" });
+  expect(await target.rest("POST /subjects/new/versions", { schema: '"int"' })).toMatchObject({ id: 21 });
 });
 
 test("mirror has a note if it does not bring the registry along", async () => {

@@ -327,6 +327,34 @@ describe("Protobuf records", () => {
     expect(outcome(() => parse(ORDER).encode("{}", "B"))).toContain("such as shop.Order");
   });
 
+  describe("of a nested type after map fields", () => {
+    const TYPES = "message A { string a = 1; } message B { string b = 1; } message C { int32 c = 1; } message D { int32 d = 2; }";
+    const text = (maps: string) => `${P3} message P { ${maps} ${TYPES} }`;
+    const ONE_MAP = text("map<string, string> m = 1;");
+    const TWO_MAPS = text("map<string, string> m = 1; map<string, string> n = 2;");
+    const file = descriptor(ONE_MAP);
+    file.messageType[0]!.nestedType.unshift(file.messageType[0]!.nestedType.pop()!);
+    const decode = (schema: string, index: number, fields: string) =>
+      parse(schema).decode(Buffer.concat([Buffer.of(4, 0, 2 * index), Buffer.from(fields, "hex")]));
+
+    test.each([
+      ["Go, where only one type is possible", ONE_MAP, 4, "", '{"d":0}'],
+      ["Go, where the usual type has another wire type", ONE_MAP, 2, "0a0178", '{"b":"x"}'],
+      ["Go, where the usual type lacks the field", ONE_MAP, 3, "0807", '{"c":7}'],
+      ["Go, after two maps", TWO_MAPS, 4, "0807", '{"c":7}'],
+      ["JavaScript, with a descriptor", base64(file), 3, "1007", '{"d":7}'],
+      ["Java, where two types fit a text", ONE_MAP, 1, "0a0178", '{"b":"x"}'],
+      ["Java, where two types fit a descriptor", base64(file), 1, "0a0178", '{"a":"x"}'],
+      ["Java, with a field that no type has", ONE_MAP, 3, "10071801", '{"d":7}'],
+    ])("are read from %s", (_, schema, index, fields, json) => expect(decode(schema, index, fields)).toBe(json));
+
+    test("are refused if several types fit, but not the usual one", () => {
+      expect(outcome(() => decode(TWO_MAPS, 2, "0a0178"))).toContain("can be a P.A or a P.B");
+      expect(outcome(() => decode(TWO_MAPS, 4, ""))).toContain("can be a P.C or a P.D");
+      expect(outcome(() => decode(ONE_MAP, 5, ""))).toContain("no message with the index 5");
+    });
+  });
+
   test.each([["", "indexes"], ["01", "negative"], ["0208", "index 4"], ["001001", "note has wire type 0"], [
     "00120561",
     "not a valid shop.Order",

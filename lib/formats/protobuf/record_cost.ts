@@ -76,6 +76,8 @@ export function fieldSteps({ enum: type, scalar, kind, proto }: Slot): number {
 }
 
 export class RecordCost {
+  /** Whether `binary` has seen a field that its message does not declare. */
+  hasUnknownFields = false;
   readonly #registry: Registry;
   readonly #spend: Spend;
 
@@ -93,6 +95,7 @@ export class RecordCost {
       const field = byNumber.get(number);
       const extension = field ? undefined : this.#registry.getExtensionFor(type, number);
       if (extension) extensions++;
+      else if (!field) this.hasUnknownFields = true;
       return field ?? extension;
     });
     this.#spend(extensions * (150 + tags));

@@ -8,6 +8,9 @@ import { parseJson } from "../json_text.ts";
 import { explained, recordBudget } from "./limits.ts";
 import { RecordCost, shapeOf, UnexpectedGroup, withLengths } from "./record_cost.ts";
 
+/** The cost of throwing an error. */
+const ERROR_STEPS = 500;
+
 /** Returns the file whose messages the indexes count. A file that has nothing but one public import stands for the imported file. */
 export function recordFile(file: DescFile): DescFile {
   const isWrapper = file.messages.length + file.enums.length === 0 && file.dependencies.length === 1;
@@ -16,9 +19,10 @@ export function recordFile(file: DescFile): DescFile {
 
 export function decodeRecord(file: DescFile, registry: Registry, payload: Uint8Array): string {
   const reader = new BinaryReader(payload);
-  const type = explained(InvalidPayload, "the record does not start with valid message indexes", () => readType(file, reader));
+  const candidates = explained(InvalidPayload, "the record does not start with valid message indexes", () => readTypes(file, reader));
+  let bytes = payload.subarray(reader.pos);
+  const type = chooseType(candidates, registry, bytes);
   return explained(InvalidPayload, `the record is not a valid ${type.typeName}`, () => {
-    let bytes = payload.subarray(reader.pos);
     const spend = recordBudget();
     spend(bytes.length / 2);
     const cost = new RecordCost(registry, spend);
@@ -50,19 +54,54 @@ export function encodeRecord(file: DescFile, registry: Registry, json: string, m
   });
 }
 
-function readType(file: DescFile, reader: BinaryReader): DescMessage {
+/** The types that the indexes of a record can mean. Python and Go count map entries, JavaScript does not, and Java counts declared ones. */
+interface Candidates {
+  readonly all: readonly DescMessage[];
+  /** The type that Java's deserializer would use. An index that names a map entry counts as in JavaScript. */
+  readonly usual: DescMessage | undefined;
+}
+
+function readTypes(file: DescFile, reader: BinaryReader): Candidates {
   const count = reader.sint32();
   if (count < 0) throw new Error("their count is negative");
-  let type: DescMessage | undefined;
-  for (let level = 0; level < count; level++) {
-    const index = reader.sint32();
-    const messages: DescMessage[] = type?.nestedMessages ?? file.messages;
-    const wanted = (type?.proto.nestedType ?? file.proto.messageType)[index];
-    // A map entry is never a record, so its index comes from a client that does not count map entries.
-    type = messages.find(({ proto }) => proto === wanted) ?? messages[index];
-    if (!type) throw new Error(`the schema has no message with the index ${index}`);
+  let index = count === 0 ? 0 : reader.sint32();
+  let usual = count === 0 ? findType(file, undefined) : file.messages[index];
+  let all = usual ? [usual] : [];
+  for (let level = 1; level < count && all.length > 0; level++) {
+    index = reader.sint32();
+    const wanted = usual?.proto.nestedType[index];
+    usual = usual?.nestedMessages.find(({ proto }) => proto === wanted) ?? usual?.nestedMessages[index];
+    // A stored text with `map<>` does not show how many entries came before a message in the producer's file.
+    all = all.flatMap(({ nestedMessages, proto }) => {
+      const entryCount = proto.nestedType.length - nestedMessages.length;
+      return nestedMessages.filter((_, position) => position <= index && index <= position + entryCount);
+    });
   }
-  return type ?? findType(file, undefined);
+  if (all.length === 0) throw new Error(`the schema has no message with the index ${index}`);
+  return { all, usual };
+}
+
+/** Returns the usual type, unless only another one has all fields of the record. */
+function chooseType({ all, usual }: Candidates, registry: Registry, bytes: Uint8Array): DescMessage {
+  if (all.length === 1) return all[0]!;
+  const spend = recordBudget();
+  const fits = (type: DescMessage) => {
+    const cost = new RecordCost(registry, spend);
+    try {
+      cost.binary(type, [bytes]);
+      return !cost.hasUnknownFields;
+    } catch (error) {
+      if (error instanceof InvalidPayload) throw error;
+      spend(ERROR_STEPS);
+      return false;
+    }
+  };
+  if (usual && fits(usual)) return usual;
+  const fitting = all.filter((type) => type !== usual && fits(type));
+  const [first, second] = fitting.length > 0 ? fitting : usual ? [usual] : all;
+  if (!second) return first!;
+  const advice = "in the producer's file, declare nested messages before the map fields";
+  throw new InvalidPayload(`the record can be a ${first!.typeName} or a ${second.typeName}, as clients count maps differently: ${advice}`);
 }
 
 function findType(file: DescFile, name: string | undefined): DescMessage {

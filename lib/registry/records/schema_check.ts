@@ -53,10 +53,11 @@ export class SchemaCheck implements RecordCheck {
   #refusalsWith(registry: Registry, batches: readonly ProducedBatch[]): BatchRefusals {
     const refusals = new Map<Uint8Array, BatchRefusal>();
     const budget = new ValidationBudget();
+    const verdicts = new Map<string, boolean>();
     for (const { topic, bytes } of batches) {
       const rules = () => resolveTopicConfig(topic.configs, this.#settings).batch;
       const badRecords = (payload: Uint8Array, count: number) =>
-        isProtected(topic) ? harmfulRecords(payload, count, registry) : recordsWithoutSchema(payload, topic, registry);
+        isProtected(topic) ? harmfulRecords(payload, count, registry) : recordsWithoutSchema(payload, topic, registry, verdicts);
       const refusal = checkRecords(bytes, rules, budget, badRecords);
       if (refusal !== null) refusals.set(bytes, refusal);
     }
@@ -71,7 +72,13 @@ const requiresId = ({ configs }: TopicImage, part: RecordPart): boolean => confi
 
 const RECORD_ERRORS_MAX = 100;
 
-function recordsWithoutSchema(payload: Uint8Array, topic: TopicImage, registry: Registry): readonly BadRecord[] {
+/** @param verdicts the results of `isRegistered` in this request. A producer can make each call slow, with many versions of one id. */
+function recordsWithoutSchema(
+  payload: Uint8Array,
+  topic: TopicImage,
+  registry: Registry,
+  verdicts: Map<string, boolean>,
+): readonly BadRecord[] {
   const errors = new Map<number, BadRecord>();
   for (const part of ["key", "value"] as const) {
     if (!requiresId(topic, part)) continue;
@@ -79,7 +86,9 @@ function recordsWithoutSchema(payload: Uint8Array, topic: TopicImage, registry: 
     let accepted: SchemaId | undefined;
     forEachSchemaId(payload, part, (id, batchIndex) => {
       if (id === accepted || errors.size >= RECORD_ERRORS_MAX) return;
-      if (id !== null && registry.isRegistered(subject, id)) return void (accepted = id);
+      const key = `${id} ${subject}`;
+      if (!verdicts.has(key)) verdicts.set(key, id !== null && registry.isRegistered(subject, id));
+      if (verdicts.get(key)) return void (accepted = id!);
       const found = id === null ? "no schema id" : `the schema id ${id}`;
       errors.set(batchIndex, { batchIndex, message: `The ${part} has ${found}, but the topic requires a schema of subject "${subject}"` });
     });

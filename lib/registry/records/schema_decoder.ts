@@ -48,6 +48,7 @@ export function mayHaveSchemaId(records: Uint8Array, count: number): boolean {
 export class SchemaDecoder {
   readonly #services: RegistryServices;
   readonly #topic: string;
+  readonly #principal: string;
   readonly #access: SubjectAccess;
   readonly #deadline: Deadline;
   readonly #found = { key: new Map<SchemaId, FoundSchema>(), value: new Map<SchemaId, FoundSchema>() };
@@ -66,6 +67,7 @@ export class SchemaDecoder {
     const now = services.io.clock.mono();
     this.#services = services;
     this.#topic = topic;
+    this.#principal = caller.principal;
     this.#access = new SubjectAccess(services.authorizer, caller);
     this.#deadline = narrow(deadline, "admin.decode", now, Math.min(REQUEST_MS, (deadline.at - now) / 2));
   }
@@ -92,7 +94,7 @@ export class SchemaDecoder {
     try {
       // Small records share the turn of one step.
       const atOnce = clock.mono() < this.#turnEndsAt ? schemaParser.cached(version)?.decode(payload) : undefined;
-      const json = atOnce ?? await schemaParser.use(registry, version, this.#deadline, (parsed) => {
+      const json = atOnce ?? await schemaParser.useFor(this.#principal, registry, version, this.#deadline, (parsed) => {
         this.#turnEndsAt = clock.mono() + TURN_MS;
         return parsed.decode(payload);
       });

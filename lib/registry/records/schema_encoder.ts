@@ -26,6 +26,7 @@ export class CannotEncode extends Error {
 export class SchemaEncoder {
   readonly #services: RegistryServices;
   readonly #topic: string;
+  readonly #principal: string;
   readonly #access: SubjectAccess;
   readonly #deadline: Deadline;
   #registry: Registry | null = null;
@@ -33,6 +34,7 @@ export class SchemaEncoder {
   constructor(services: RegistryServices, topic: string, { caller, deadline }: Call) {
     this.#services = services;
     this.#topic = topic;
+    this.#principal = caller.principal;
     this.#access = new SubjectAccess(services.authorizer, caller);
     this.#deadline = deadline;
   }
@@ -51,7 +53,7 @@ export class SchemaEncoder {
         throw new InvalidPayload(`the header "__${part}_schema_id" already names a schema: remove this header`);
       }
       const encode = (parsed: ParsedSchema) => parsed.encode(typeof data === "string" ? data : JSON.stringify(data), message);
-      return withSchemaId(version.id, await schemaParser.use(registry, version, this.#deadline, encode));
+      return withSchemaId(version.id, await schemaParser.useFor(this.#principal, registry, version, this.#deadline, encode));
     } catch (error) {
       if (!(error instanceof InvalidPayload || error instanceof InvalidSchema)) throw error;
       throw new CannotEncode(part, `version ${version.version} of subject "${subject}"`, error);

@@ -2,9 +2,11 @@
 import { InvalidSchema, type ParsedSchema, type SchemaReference } from "../../formats/mod.ts";
 import {
   addsToContract,
+  contextOf,
   contractOfNewVersion,
   type DataContract,
   fingerprintOf,
+  GLOBAL_CONTEXT,
   hashOf,
   isSameContract,
   referencedName,
@@ -25,6 +27,7 @@ export class Candidate {
   readonly #request: RegistryRequest;
   readonly #registry: Registry;
   readonly #parsed: ParsedSchema;
+  readonly #basis: ReadonlySet<unknown>;
   #hash: string | undefined;
 
   /** @param schema as it would be stored. */
@@ -32,23 +35,26 @@ export class Candidate {
     request: RegistryRequest,
     registry: Registry,
     parsed: ParsedSchema,
+    basis: ReadonlySet<unknown>,
     readonly body: SchemaBody,
     readonly schema: SubjectSchema,
   ) {
     this.#request = request;
     this.#registry = registry;
     this.#parsed = parsed;
+    this.#basis = basis;
   }
 
   /** @throws {InvalidSchema} @throws {RegistryError} */
   static async of(request: RegistryRequest, registry: Registry, subject: string): Promise<Candidate> {
     const { deadline, services: { schemaParser } } = request;
-    const [body, sent] = await schemaParser.step(deadline, () => {
+    const [body, sent, basis] = await schemaParser.step(deadline, () => {
       const body = completed(schemaBody(request.body), registry, subject);
       const { schemaType, schema, references = [] } = body;
       const { metadata, ruleSet } = registry.mode(subject) === "IMPORT" ? body : contractOfNewVersion(registry, subject, body);
       const checked = references.map((reference) => checkedReference(request, registry, subject, reference));
-      return [body, { subject, schemaType, schema, references: checked, metadata, ruleSet }] as const;
+      const sent = { subject, schemaType, schema, references: checked, metadata, ruleSet };
+      return [body, sent, basisOf(registry, sent)] as const;
     });
     const parsed = await schemaParser.parse(registry, sent, deadline);
     const form = formOf(request, registry, subject);
@@ -56,7 +62,13 @@ export class Candidate {
     const schema = { ...sent, references, schema: await schemaParser.step(deadline, () => textOf(parsed, form)) };
     // The stored text may be longer than the sent one, and must also be within the limit.
     sourceIn(registry, schema);
-    return new Candidate(request, registry, parsed, body, schema);
+    return new Candidate(request, registry, parsed, basis, body, schema);
+  }
+
+  /** Returns false if a change since `of` may have outdated the results of this candidate. */
+  isCurrent(registry: Registry): boolean {
+    const basis = basisOf(registry, this.schema);
+    return basis.size === this.#basis.size && [...basis].every((one) => this.#basis.has(one));
   }
 
   /** Returns the version that a lookup finds: with the metadata and rules as they were sent, or else as a new version would get them. */
@@ -175,6 +187,17 @@ export class Candidate {
         : error;
     });
   }
+}
+
+/** Returns the stored values on which the checks of a schema depend. The registry replaces a value that changes. */
+function basisOf(registry: Registry, schema: SubjectSchema): ReadonlySet<unknown> {
+  const { subject, references } = schema;
+  return new Set([
+    registry.mode(subject),
+    ...[subject, contextOf(subject), GLOBAL_CONTEXT].flatMap((name) => registry.ownConfig(name) ?? []),
+    ...registry.versions(subject, true),
+    ...references.map((reference) => registry.resolve(reference, schema)),
+  ]);
 }
 
 const formOf = (request: RegistryRequest, registry: Registry, subject: string): TextForm =>

@@ -20,9 +20,11 @@ export function replyParameters(request: RegistryRequest) {
 
 /** Applies the parameters `format` and `referenceFormat`. A format of another schema type leaves the text as it is. */
 export async function formattedReply(request: RegistryRequest, registry: Registry, found: SchemaVersion) {
-  const { deadline, services: { schemaParser } } = request;
+  const { call: { caller }, deadline, services: { schemaParser } } = request;
   const { format, isQualified } = replyParameters(request);
-  const text = format === "default" ? undefined : await schemaParser.use(registry, found, deadline, (parsed) => parsed.formatted(format));
+  const text = format === "default"
+    ? undefined
+    : await schemaParser.useFor(caller.principal, registry, found, deadline, (parsed) => parsed.formatted(format));
   const references = found.references.map((one) => isQualified ? { ...one, subject: referencedName(one.subject, found.subject) } : one);
   return versionReply({ ...found, schema: text ?? found.schema, references });
 }

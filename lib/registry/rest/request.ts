@@ -109,10 +109,15 @@ export class RegistryRequest {
   }
 
   /** @throws {OnWriter} */
-  async change<T>(decide: (registry: Registry) => RegistryDecision<T> | Promise<RegistryDecision<T>>): Promise<T> {
+  async requireWriter(): Promise<void> {
     this.isChange = true;
     const writer = await schemaWriter(this.services, this.deadline);
     if (writer !== this.services.nodeId) throw new OnWriter(writer);
+  }
+
+  /** @throws {OnWriter} */
+  async change<T>(decide: (registry: Registry) => RegistryDecision<T> | Promise<RegistryDecision<T>>): Promise<T> {
+    await this.requireWriter();
     return await this.services.schemas.change(this.deadline, this.call.caller.principal, decide);
   }
 }

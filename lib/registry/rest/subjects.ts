@@ -123,23 +123,34 @@ async function lookUp(request: RegistryRequest) {
 async function register(request: RegistryRequest) {
   // A wrong parameter must fail before the change.
   replyParameters(request);
-  const candidateIn = (registry: Registry) => Candidate.of(request, registry, request.target(registry, "write"));
   // Serializers register their schema at every start. It usually exists, and then this node can answer.
   const registry = await request.registry();
-  const found = await (await candidateIn(registry)).registered() ?? await request.change(async (registry) => {
-    const candidate = await candidateIn(registry);
-    const existing = await candidate.registered();
-    if (existing !== undefined) return { records: [], reply: existing };
-    const decision = addVersion(registry, candidate.schema, candidate.body);
-    if (registry.mode(candidate.schema.subject) !== "IMPORT") await requireCompatibility(candidate, registry);
-    return decision;
-  });
+  const candidate = await Candidate.of(request, registry, request.target(registry, "write"));
+  const found = await candidate.registered() ?? await add(request, registry, candidate);
   // The header Confluent-Accept-Unknown-Properties cannot select the fields: the Java client 8.0.0 needs the GUID, but sends no such header.
   return { ...await formattedReply(request, registry, found), subject: undefined };
 }
 
+/** Checks a schema before its change begins, because the changes of all users wait for each other. Repeats only an outdated check. */
+async function add(request: RegistryRequest, earlier: Registry, first: Candidate): Promise<SchemaVersion> {
+  await request.requireWriter();
+  const firstCheck = requireCompatibility(first, earlier);
+  await Promise.allSettled([firstCheck]);
+  return await request.change(async (registry) => {
+    const subject = request.target(registry, "write");
+    const isChecked = subject === first.schema.subject && first.isCurrent(registry);
+    const candidate = isChecked ? first : await Candidate.of(request, registry, subject);
+    const existing = isChecked ? undefined : await candidate.registered();
+    if (existing !== undefined) return { records: [], reply: existing };
+    const decision = addVersion(registry, candidate.schema, candidate.body);
+    await (isChecked ? firstCheck : requireCompatibility(candidate, registry));
+    return decision;
+  });
+}
+
 async function requireCompatibility(candidate: Candidate, registry: Registry): Promise<void> {
   const { subject } = candidate.schema;
+  if (registry.mode(subject) === "IMPORT") return;
   await candidate.validate();
   const problems = await candidate.problemsWith(registry.versions(subject));
   if (problems.length === 0) return;

@@ -73,8 +73,8 @@ export class Registry {
   /** Returns the subjects in which a read searches, in their order. A name without a context also stands for that name in other contexts. */
   searchedFor(subject: string): readonly string[] {
     if (contextOf(subject) !== "") return [subject];
-    const others = [...this.#highestIds.keys()].filter((context) => context !== "" && this.#subjects.has(context + subject));
-    return [subject, ...others.sort().map((context) => context + subject)];
+    const others = new Set(this.#indexed(searchKey(subject)).map((one) => one.subject));
+    return [subject, ...[...others].sort()];
   }
 
   /** Returns the target of an alias, or else the subject itself. An alias of the target does not count. */
@@ -299,6 +299,7 @@ const idKey = (id: SchemaId, context: string): string => typeof id === "number" 
 const fingerprintKey = (fingerprint: string, context: string): string => `fingerprint ${fingerprint} ${context}`;
 const referenceKey = (subject: string, version: number): string => `reference ${version} ${subject}`;
 const nameKey = (subject: string, id: SchemaId): string => `name ${id} ${withoutContext(subject)}`;
+const searchKey = (subject: string): string => `search ${withoutContext(subject)}`;
 
 function indexKeysOf({ subject, id, guid, fingerprint, references }: SchemaVersion): readonly string[] {
   const context = contextOf(subject);
@@ -308,6 +309,7 @@ function indexKeysOf({ subject, id, guid, fingerprint, references }: SchemaVersi
     fingerprintKey(fingerprint, context),
     nameKey(subject, id),
     nameKey(subject, guid),
+    ...context === "" ? [] : [searchKey(subject)],
     ...references.map((reference) => referenceKey(referencedName(reference.subject, subject), reference.version)),
   ];
 }

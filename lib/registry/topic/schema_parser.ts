@@ -31,6 +31,8 @@ export class SchemaParser {
   readonly #steps: SerialQueue;
   /** Has room for two requests, and so for one of each principal. */
   readonly #turns: MemoryPool;
+  /** The same for the steps of `useFor`. A turn can wait for the leader of `_schemas`, and reads of known ids must not. */
+  readonly #uses: MemoryPool;
   readonly #parsed = new WeakMap<SchemaVersion, Cached>();
   /** The entries of `#parsed` that have a result, least recently used first. */
   readonly #cached = new Set<Cached>();
@@ -44,18 +46,13 @@ export class SchemaParser {
     this.#io = io;
     this.#steps = new SerialQueue(io);
     this.#turns = new MemoryPool(2, io.deadlines);
+    this.#uses = new MemoryPool(2, io.deadlines);
     this.#cachedBytesMax = shareBytes * PARTS.parsed;
   }
 
   /** Runs a request that may call `parse`, after the earlier ones of its principal. @throws {RegistryError} after the deadline. */
-  async inTurn<T>(principal: string, deadline: Deadline, request: () => T): Promise<Awaited<T>> {
-    const turn = await this.#turns.take(principal, 1, deadline);
-    if (turn === null) throw busy();
-    try {
-      return await request();
-    } finally {
-      turn.release();
-    }
+  inTurn<T>(principal: string, deadline: Deadline, request: () => T): Promise<Awaited<T>> {
+    return runIn(this.#turns, principal, deadline, request);
   }
 
   /** Runs `work` in a turn of the event loop that has no other step. @throws {RegistryError} after the deadline. */
@@ -86,6 +83,11 @@ export class SchemaParser {
   async use<T>(registry: Registry, version: SchemaVersion, deadline: Deadline, work: (parsed: ParsedSchema) => T): Promise<T> {
     const parse = await loadFormat(version.schemaType);
     return await this.step(deadline, () => work(this.cached(version) ?? this.#parseAndCache(parse, registry, version)));
+  }
+
+  /** Like `use`, for a request that may run outside `inTurn`. Queues one step for each principal, so that a flood delays only its sender. */
+  useFor<T>(principal: string, registry: Registry, version: SchemaVersion, deadline: Deadline, work: (parsed: ParsedSchema) => T) {
+    return runIn(this.#uses, principal, deadline, () => this.use(registry, version, deadline, work));
   }
 
   /** Returns a stored version if it is in the cache. The caller must not keep it. @throws {InvalidSchema} */
@@ -151,6 +153,16 @@ export class SchemaParser {
     this.#parsed.set(version, entry);
     this.#cachedBytes += bytes;
     return this.cached(version)!;
+  }
+}
+
+async function runIn<T>(turns: MemoryPool, principal: string, deadline: Deadline, work: () => T): Promise<Awaited<T>> {
+  const turn = await turns.take(principal, 1, deadline);
+  if (turn === null) throw busy();
+  try {
+    return await work();
+  } finally {
+    turn.release();
   }
 }
 

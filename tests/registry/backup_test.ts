@@ -5,14 +5,15 @@ import { Fetch } from "../../lib/protocol/mod.ts";
 import { io } from "../client/setup.ts";
 import { TestClient } from "../node/client.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
-import { batchOf, CHECKS_VALUES, numbered, send, withId } from "./nodes.ts";
+import { cli } from "../transfer/support.ts";
+import { batchOf, CHECKS_VALUES, createOn, numbered, restOf, send, startNodes, withId } from "./nodes.ts";
 import { startRegistry } from "./support.ts";
 
 const directory = ownFolder("registry-backup");
 afterAll(() => removeFolder(directory));
 
 test("a backup has the registry as it was after the copy of the records, and a restore checks no schema ids", async () => {
-  const task = { io, directory, signal: new AbortController().signal, onProgress() {} };
+  const task = { io, directory: `${directory}/of-one`, signal: new AbortController().signal, onProgress() {} };
   await using old = await startRegistry({ topics: [{ name: "orders", partitions: 1, configs: CHECKS_VALUES }] });
   using writer = await TestClient.connect(old.broker);
   await old.rest("POST /subjects/orders-value/versions", numbered(1));
@@ -36,4 +37,16 @@ test("a backup has the registry as it was after the copy of the records, and a r
   expect(await send(client, batchOf([{ value: withId(1) }]))).toMatchObject({ error: "INVALID_RECORD" });
   expect(await send(client, batchOf([{ value: withId(2) }]))).toMatchObject({ error: "NONE", baseOffset: 1 });
   expect(await restored.rest("POST /subjects/other/versions", numbered(3))).toMatchObject({ id: 3 });
+}, 60_000);
+
+test("a backup with schemas can be restored into a smaller cluster", async () => {
+  await using cluster = await startNodes();
+  await createOn(cluster, "_schemas", [1, 2, 3]);
+  await createOn(cluster, "orders", [1, 2, 3]);
+  await restOf(cluster, 1)("POST /subjects/orders-value/versions", numbered(1));
+  const path = `${directory}/of-three`;
+  await cli(cluster, "backup", path);
+  await using single = await startRegistry();
+  expect((await cli(single.broker, "restore", path)).out).toContain("Lowered the replication factor from 3 to 1");
+  expect(await single.rest("GET /schemas/ids/1")).toMatchObject(numbered(1));
 }, 60_000);

@@ -64,7 +64,9 @@ export interface WantedTopic {
 export async function planTopics(session: Session, topics: readonly WantedTopic[], chosenFactor: number | null): Promise<NewTopic[]> {
   const planned: NewTopic[] = [];
   for (const [wanted, alike] of Map.groupBy(topics, ({ replicationFactor }) => replicationFactor)) {
-    const replicationFactor = chosenFactor ?? (wanted === null ? -1 : await possibleFactor(session, alike[0]!, wanted));
+    // A cluster accepts any factor for `_schemas`, and adds its missing replicas later.
+    const sample = alike.find(({ name }) => name !== SCHEMAS_TOPIC) ?? alike[0]!;
+    const replicationFactor = chosenFactor ?? (wanted === null ? -1 : await possibleFactor(session, sample, wanted));
     if (chosenFactor === null && wanted !== null && replicationFactor < wanted) {
       const text = `Lowered the replication factor from ${wanted} to ${replicationFactor}, because the target has too few brokers`;
       session.notes.add(text, alike.map(({ name }) => name));

@@ -75,6 +75,25 @@ test("a node that loads the registry does not miss a tombstone that expires mean
   expect((await copy.current(soon())).subjects()).toEqual(["a"]);
 });
 
+test("a slow load does not keep a schema whose record and tombstone compaction removes meanwhile", async () => {
+  await using started = await start();
+  const { rest, topic, copy, compact, soon } = started;
+  await rest("DELETE /subjects/a");
+  await rest("DELETE /subjects/a?permanent=true");
+  const { read } = topic;
+  topic.read = async (from, deadline) => {
+    topic.read = read;
+    const first = (await read(from, deadline)).slice(0, 1);
+    // Each subject is new, so that only the records of `a` leave gaps.
+    for (const subject of ["c", "d", "e"]) {
+      await rest(`PUT /config/${subject}`, { compatibility: "NONE" });
+      await compact();
+    }
+    return first;
+  };
+  expect((await copy.current(soon())).subjects()).toEqual(["b"]);
+});
+
 test("the registry works after compaction has removed the last records of _schemas", async () => {
   await using started = await start();
   const { cluster, rest, topic, copy, compact, soon } = started;

@@ -3,7 +3,7 @@
  * Only the leader of `_schemas` writes (docs/decisions/65_schema_registry.md).
  */
 import { type Deadline, DeadlineExceeded, type Io, narrow, nextTurn, stopIfBroken } from "../../io/mod.ts";
-import { decodeBatch, type DecodedRecord, encodeBatch, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import { decodeBatch, type DecodedRecord, encodeBatch, readBatchHeader, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import {
   decodeRegistryRecord,
   encodeRegistryRecord,
@@ -36,6 +36,8 @@ export interface Position {
 interface Copy extends Position {
   readonly registry: Registry;
   offset: number;
+  /** Number of records that were read. */
+  recordCount: number;
 }
 
 interface Skipped {
@@ -163,7 +165,7 @@ export class SchemaLog {
   }
 
   #emptyCopy(generation = "", offset = 0): Copy {
-    return { registry: new Registry(this.#shareBytes), generation, offset };
+    return { registry: new Registry(this.#shareBytes), generation, offset, recordCount: 0 };
   }
 
   async #readToEnd(): Promise<void> {
@@ -179,8 +181,9 @@ export class SchemaLog {
         this.#copy = copy;
         return await this.#restoreTexts(copy);
       }
-      // A removed record may have a successor after `end`. It may also be a tombstone for something that an earlier pass has read.
-      if (copy === before) copy = null;
+      // A removed record may have a successor after `end`. It may also be a tombstone for something that the copy has read.
+      // A new copy can rule that out, because compaction removes a tombstone only after the earlier records of its key.
+      if (copy === before || await this.#countRecords(copy.offset) !== copy.recordCount) copy = null;
     }
   }
 
@@ -194,19 +197,34 @@ export class SchemaLog {
         if (!isComplete && copy === this.#copy) return false;
         await this.#replay(copy, records ?? []);
         copy.offset = nextOffset;
+        copy.recordCount += records?.length ?? 0;
       }
       if (copy.offset < endOffset) await nextTurn(this.#io);
     }
     return isComplete;
   }
 
+  /** Returns the number of records that the topic still has before an offset. */
+  async #countRecords(endOffset: number): Promise<number> {
+    let count = 0;
+    for await (const bytes of this.#batchesBefore(endOffset)) count += readBatchHeader(bytes).recordCount;
+    return count;
+  }
+
   /** Reads the topic again if deletions have made room for the texts that the copy has left out. */
   async #restoreTexts({ registry, offset: endOffset }: Copy): Promise<void> {
     if (!registry.canRestoreTexts) return;
-    for (let offset = await this.#topic.startOffset(this.#requestDeadline()); offset < endOffset && registry.canRestoreTexts;) {
+    for await (const bytes of this.#batchesBefore(endOffset)) {
+      // The first read has reported the invalid records.
+      await this.#forEachValid(decodeBatch(bytes, 0, DECOMPRESSED_BYTES_MAX), (record) => registry.restoreText(record));
+      if (!registry.canRestoreTexts) return;
+    }
+  }
+
+  async *#batchesBefore(endOffset: number): AsyncGenerator<Uint8Array> {
+    for (let offset = await this.#topic.startOffset(this.#requestDeadline()); offset < endOffset;) {
       for (const { bytes, nextOffset } of await this.#topic.read(offset, this.#requestDeadline())) {
-        // The first read has reported the invalid records.
-        await this.#forEachValid(bytes ? decodeBatch(bytes, 0, DECOMPRESSED_BYTES_MAX) : [], (record) => registry.restoreText(record));
+        if (bytes !== null && nextOffset <= endOffset) yield bytes;
         offset = nextOffset;
       }
       await nextTurn(this.#io);

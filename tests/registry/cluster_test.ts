@@ -1,7 +1,8 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { STANDARD_AUTHORIZER } from "../../lib/config/mod.ts";
 import { nextTurn } from "../../lib/io/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
+import { RegistryError } from "../../lib/registry/state/mod.ts";
 import { Admin } from "../../mod.ts";
 import { TestClient } from "../node/client.ts";
 import { peerAddressOf } from "../support/cluster.ts";
@@ -80,4 +81,15 @@ test("_schemas gains replicas as nodes join", async () => {
   await Promise.all([cluster.join(), cluster.join()]);
   await cluster.until(({ topics }) => topics.get("_schemas")?.partitions[0]?.isr.length === 3);
   expect(await restOf(cluster, 3)("POST /subjects/a/versions", numbered(2))).toMatchObject({ id: 2, version: 2 });
+});
+
+test("an outdated node does not return the default context's schema for a subject that it knows in another context", async () => {
+  await using cluster = await startNodes({ nodes: 1 });
+  const rest = restOf(cluster, 1);
+  for (const [at, subject] of ["other", "other", ":.x:t", ":.x:t"].entries()) {
+    await rest(`POST /subjects/${subject}/versions`, numbered(at));
+  }
+  // The node has not read the last registration yet.
+  spyOn(cluster.node(1).services.schemas, "current").mockRejectedValueOnce(new RegistryError("unavailable", "No leader"));
+  expect(await rest("GET /schemas/ids/2?subject=t")).toMatchObject(numbered(3));
 });

@@ -73,9 +73,12 @@ async function getSchema(request: RegistryRequest) {
   const { services: { schemas }, access, deadline, http } = request;
   const wantsMaxId = request.flag("fetchMaxId");
   // In an outdated copy, the subject through which the caller may read the schema could be missing.
-  const ifReadable = (copy: Registry) => access.mayRead(copy, withId(request, copy)) ? copy : undefined;
-  const isFinal = (copy: Registry) => !wantsMaxId && isFoundIn(readerOf(request, copy), withId(request, copy)[0]!);
-  const registry = await schemas.find(deadline, ifReadable, isFinal) ?? await request.registry();
+  const ifUsable = (copy: Registry) => access.mayRead(copy, withId(request, copy)) && !isAmbiguous(copy) ? copy : undefined;
+  const isNamed = (copy: Registry) => isFoundIn(readerOf(request, copy), withId(request, copy)[0]!);
+  // The subject of another context may have got the same id meanwhile, for another schema.
+  const isAmbiguous = (copy: Registry) => !isNamed(copy) && copy.searchedFor(readerOf(request, copy)).length > 1;
+  const isFinal = (copy: Registry) => !wantsMaxId && isNamed(copy);
+  const registry = await schemas.find(deadline, ifUsable, isFinal) ?? await request.registry();
   const versions = readable(request, registry);
   const seen = versions.filter(({ subject }) => access.maySee(subject));
   const visible = seen.find((one) => !one.deleted && isFoundIn(readerOf(request, registry), one)) ?? seen[0];

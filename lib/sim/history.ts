@@ -225,16 +225,18 @@ export interface SubjectChanged extends Operation, SchemaEntry {
 /** A client read the schema of an id. */
 export interface SchemaRead extends Operation, Omit<SchemaEntry, "subject"> {
   readonly kind: "schemaRead";
+  /** The subject or context that the request names. */
+  readonly scope?: string;
 }
 
-interface SchemaLookup extends Operation {
+interface SchemaLookup extends Operation, Pick<SchemaRead, "scope"> {
   readonly node: string;
   readonly request: string;
   /** Whether the request also finds soft-deleted versions. */
   readonly withDeleted: boolean;
 }
 
-/** A client listed the versions of all subjects. */
+/** A client listed the versions of all subjects in a context. */
 export interface SchemasListed extends SchemaLookup {
   readonly kind: "schemasListed";
   readonly entries: readonly SchemaEntry[];
@@ -245,6 +247,21 @@ export interface SchemaMissed extends SchemaLookup {
   readonly kind: "schemaMissed";
   readonly id: number;
   readonly subject?: string;
+}
+
+/** A client changed a value in the schema registry: a setting, an alias, a mode, or the latest schema of a subject. */
+export interface SettingChanged extends Operation {
+  readonly kind: "settingChanged";
+  /** The path that returns the value. */
+  readonly name: string;
+  /** Null if there is none. */
+  readonly value: string | null;
+  readonly outcome: RequestOutcome;
+}
+
+export interface SettingRead extends Operation, Pick<SettingChanged, "name" | "value"> {
+  readonly kind: "settingRead";
+  readonly node: string;
 }
 
 export type HistoryEvent =
@@ -266,6 +283,8 @@ export type HistoryEvent =
   | SchemaRead
   | SchemasListed
   | SchemaMissed
+  | SettingChanged
+  | SettingRead
   | FinalRead;
 export type History = readonly HistoryEvent[];
 

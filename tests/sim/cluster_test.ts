@@ -76,6 +76,7 @@ test("the tier registry compacts the schemas and violates no invariant", async (
     const { violation, counts, coverage } = registry.run(registry.plan(seed));
     expect([seed, violation, coverage.has("storage.compaction")]).toEqual([seed, null, true]);
     expect(counts["register.ok"]).toBeGreaterThan(0);
+    expect([seed, "changeSetting.ok" in counts]).toEqual([seed, seed !== 2]);
   }
 }, 60_000);
 

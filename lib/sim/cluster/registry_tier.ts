@@ -6,6 +6,7 @@ import { Draws } from "../random.ts";
 import { elections } from "../workloads/elections.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { registry } from "../workloads/registry.ts";
+import { registryContexts } from "../workloads/registry_contexts.ts";
 import { clusterTier } from "./tier.ts";
 
 export const registryTier: Tier = {
@@ -26,7 +27,11 @@ export const registryTier: Tier = {
         "log.cleaner.delete.retention.ms": atLeastOne(draws.skewed(200, 4_000)),
         "log.cleaner.max.compaction.lag.ms": atLeastOne(draws.skewed(100, 10_000)),
       },
-      workloads: [registry.plan(draws), ...workloads.filter(({ kind }) => kind === elections.kind)],
+      workloads: [
+        registry.plan(draws),
+        ...workloads.filter(({ kind }) => kind === elections.kind),
+        ...draws.chance(0.5) ? [registryContexts.plan(draws)] : [],
+      ],
       // With drifting clocks, a former leader may rely on an expired lease, and miss a new schema.
       faults: faults.filter(({ kind }) => kind !== "drift"),
     };

@@ -11,7 +11,7 @@ import { logStarts } from "./log_start.ts";
 import { denseOffsets, monotonicEnds, monotonicLogs, oneRecordPerOffset } from "./offsets.ts";
 import { duplicates, inventedRecords, lostWrites, producerOrder, refusedWrites, singleInFlightOrder, unreadLogs } from "./records.ts";
 import { requestOrder } from "./request_order.ts";
-import { deletedSchemas, lostSchemas, schemaIds } from "./schemas.ts";
+import { deletedSchemas, lostSchemas, registrySettings, schemaIds } from "./schemas.ts";
 import { topicConfigs, topicLifecycle, topicLists } from "./topics.ts";
 import { committedReads, hangingTransactions, tornTransactions, transactionOffsets } from "./transactions.ts";
 
@@ -48,6 +48,7 @@ export const ORACLES = {
   "schema-ids": schemaIds,
   "lost-schema": lostSchemas,
   "deleted-schema": deletedSchemas,
+  "registry-settings": registrySettings,
 } as const satisfies Readonly<Record<string, Oracle>>;
 
 export type OracleName = keyof typeof ORACLES;

@@ -12,6 +12,7 @@ import { minInSync } from "./min_in_sync.ts";
 import { moves } from "./moves.ts";
 import { pipeline } from "./pipeline.ts";
 import { registry } from "./registry.ts";
+import { registryContexts } from "./registry_contexts.ts";
 import { replicaReads } from "./replica_reads.ts";
 import { retention } from "./retention.ts";
 import { sequences } from "./sequences.ts";
@@ -43,6 +44,7 @@ const OTHERS: readonly Workload[] = [
   access,
   imports,
   registry,
+  registryContexts,
   transfer,
 ];
 

@@ -3,7 +3,7 @@ import { IoFailed } from "../../io/mod.ts";
 import { withSchemaId } from "../../formats/mod.ts";
 import { encodeBatch, errorName, Produce, ZERO_UUID } from "../../protocol/mod.ts";
 import { PORT, REGISTRY_PORT } from "../broker/names.ts";
-import type { SchemaEntry, SubjectChanged } from "../history.ts";
+import type { RequestOutcome, SchemaEntry, SubjectChanged } from "../history.ts";
 import { namedOracles } from "../oracles/mod.ts";
 import { type Client, NO_RESTARTS, runClient } from "./client.ts";
 import { knob } from "./knobs.ts";
@@ -24,7 +24,7 @@ const UNUSED_ID = 1_000_000;
 const OUTCOME_UNKNOWN = 50002;
 /** Clients start no operation after this time. */
 const SPAN_MS = 12_000;
-const RETRY_MS = 100;
+export const RETRY_MS = 100;
 
 export const registry: Workload = {
   kind: KIND,
@@ -47,28 +47,27 @@ export const registry: Workload = {
   oracles: namedOracles(["schema-ids", "lost-schema", "deleted-schema"]),
 };
 
-async function runOperations(client: Client, budget: Budget): Promise<void> {
-  const { context, draws, world } = client;
+function runOperations(client: Client, budget: Budget): Promise<void> {
+  const { context, draws } = client;
   const node = () => draws.pick(nodesOf(context));
   const registerAndUse = async (subject: string, use: typeof readId) => {
     const id = await register(client, node(), subject);
     if (id !== null) await use(client, node(), id);
   };
-  const remove = async (change: SubjectChanged["change"], path: string) => {
-    const subject = draws.pick(OTHER_SUBJECTS);
-    for (const isPermanent of draws.chance(0.7) ? [false, true] : [false]) {
-      await changeSubject(client, node(), { change, subject, isPermanent, schema: "" }, `${path}?permanent=${isPermanent}`);
-    }
-  };
-  const operations = [
+  const removeAny = (change: Change["change"], path: string) => remove(client, change, draws.pick(OTHER_SUBJECTS), path);
+  return overlap(client, budget, [
     () => registerAndUse(TOPIC_SUBJECT, produce),
     () => registerAndUse(draws.pick(OTHER_SUBJECTS), readId),
     () => registerAndUse(draws.pick(OTHER_SUBJECTS), readId),
-    () => draws.chance(0.5) ? remove("deleteSubject", "") : remove("deleteVersion", `/versions/${1 + draws.below(3)}`),
+    () => draws.chance(0.5) ? removeAny("deleteSubject", "") : removeAny("deleteVersion", `/versions/${1 + draws.below(3)}`),
     () => list(client, node(), draws.chance(0.5)),
     () => draws.pick([readId, produce])(client, node(), draws.chance(0.3) ? UNUSED_ID : 1 + draws.below(20)),
-  ];
-  // Operations overlap, so that a node that does not answer stops no client.
+  ]);
+}
+
+/** Starts random operations. They overlap, so that a node that does not answer stops no client. */
+export async function overlap(client: Client, budget: Budget, operations: readonly (() => Promise<unknown>)[]): Promise<void> {
+  const { context, draws, world } = client;
   const running: Promise<unknown>[] = [];
   for (const until = world.now + SPAN_MS; budget.left-- > 0 && world.now < until;) {
     running.push(draws.pick(operations)());
@@ -78,7 +77,7 @@ async function runOperations(client: Client, budget: Budget): Promise<void> {
 }
 
 /** Returns null if the outcome is unknown. There is no timeout, so a request that a node never answers is a liveness violation. */
-async function send({ context, machine, world }: Client, node: string, method: string, path: string, content?: object) {
+export async function send({ context, machine, world }: Client, node: string, method: string, path: string, content?: object) {
   const options = { method, headers: { "content-type": "application/json" }, ...content && { body: JSON.stringify(content) } };
   try {
     const response = await context.http(machine, new Request(`http://${node}:${REGISTRY_PORT}${path}`, options));
@@ -92,44 +91,59 @@ async function send({ context, machine, world }: Client, node: string, method: s
   }
 }
 
-/** Returns the id, or null without an acknowledgement. All schemas are compatible, and have their canonical text. */
-function register(client: Client, node: string, subject: string): Promise<number | null> {
-  const fields = [{ name: `f${client.draws.below(SCHEMA_COUNT)}`, type: "int", default: 0 }];
-  const schema = JSON.stringify({ type: "record", name: "R", fields });
-  return changeSubject(client, node, { change: "register", subject, isPermanent: false, schema }, "/versions");
+export const outcomeOf = (response: { readonly status: number } | null): RequestOutcome =>
+  response === null ? "unknown" : response.status === 200 ? "ok" : "failed";
+
+/** All schemas are compatible, and have their canonical text. */
+export const schemaWith = (field: number): string =>
+  JSON.stringify({ type: "record", name: "R", fields: [{ name: `f${field}`, type: "int", default: 0 }] });
+
+/** Returns the id, or null without an acknowledgement. */
+export async function register(client: Client, node: string, subject: string): Promise<number | null> {
+  const schema = schemaWith(client.draws.below(SCHEMA_COUNT));
+  return (await addVersion(client, node, subject, { schema }))?.body?.id ?? null;
+}
+
+export const addVersion = (client: Client, node: string, subject: string, body: { schema: string; version?: number }) =>
+  changeSubject(client, node, { change: "register", subject, isPermanent: false, schema: body.schema }, "/versions", body);
+
+export async function remove(client: Client, change: Change["change"], subject: string, path: string): Promise<void> {
+  const { context, draws } = client;
+  for (const isPermanent of draws.chance(0.7) ? [false, true] : [false]) {
+    const event = { change, subject, isPermanent, schema: "" };
+    await changeSubject(client, draws.pick(nodesOf(context)), event, `${path}?permanent=${isPermanent}`);
+  }
 }
 
 type Change = Pick<SubjectChanged, "change" | "subject" | "isPermanent" | "schema">;
 
-async function changeSubject(client: Client, node: string, event: Change, pathEnd: string): Promise<number | null> {
-  const { change, subject, schema } = event;
-  const path = `/subjects/${subject}${pathEnd}`;
+async function changeSubject(client: Client, node: string, event: Change, pathEnd: string, body?: object) {
+  const { change, subject } = event;
   const complete = client.invoke((invocation) => ({ ...invocation, ...event, kind: "subjectChanged", outcome: "unknown", id: -1 }));
-  const response = await (change === "register" ? send(client, node, "POST", path, { schema }) : send(client, node, "DELETE", path));
-  const outcome = response === null ? "unknown" : response.status === 200 ? "ok" : "failed";
-  const id = response?.body?.id ?? null;
+  const response = await send(client, node, change === "register" ? "POST" : "DELETE", `/subjects/${subject}${pathEnd}`, body);
+  const outcome = outcomeOf(response);
   client.context.count(`${change}.${outcome}`);
-  complete((invocation) => ({ ...invocation, ...event, kind: "subjectChanged", outcome, id: id ?? -1 }));
-  return id;
+  complete((invocation) => ({ ...invocation, ...event, kind: "subjectChanged", outcome, id: response?.body?.id ?? -1 }));
+  return response;
 }
 
-/** Returns whether the node has answered with a list. */
-async function list(client: Client, node: string, withDeleted: boolean): Promise<boolean> {
-  const [request, invokedAt] = [`/schemas?deleted=${withDeleted}`, client.world.now];
+/** Returns the versions in a context, or undefined if the node has not answered. */
+export async function list(client: Client, node: string, withDeleted: boolean, scope = ""): Promise<object | undefined> {
+  const [request, invokedAt] = [`/schemas?deleted=${withDeleted}${scope && `&subjectPrefix=${scope}`}`, client.world.now];
   const response = await send(client, node, "GET", request);
-  if (response?.status !== 200) return false;
+  if (response?.status !== 200) return undefined;
   const entries = (response.body as SchemaEntry[]).map(({ subject, id, schema }) => ({ subject, id, schema }));
-  client.observe((invocation) => ({ ...invocation, kind: "schemasListed", node, request, withDeleted, entries }), invokedAt);
-  return true;
+  client.observe((invocation) => ({ ...invocation, kind: "schemasListed", node, request, withDeleted, scope, entries }), invokedAt);
+  return response.body;
 }
 
-async function readId(client: Client, node: string, id: number): Promise<void> {
-  const [request, invokedAt] = [`/schemas/ids/${id}`, client.world.now];
+export async function readId(client: Client, node: string, id: number, scope = ""): Promise<void> {
+  const [request, invokedAt] = [`/schemas/ids/${id}${scope && `?subject=${scope}`}`, client.world.now];
   const response = await send(client, node, "GET", request);
   if (response?.status === 200) {
-    client.observe((invocation) => ({ ...invocation, kind: "schemaRead", id, schema: response.body.schema }), invokedAt);
+    client.observe((invocation) => ({ ...invocation, kind: "schemaRead", scope, id, schema: response.body.schema }), invokedAt);
   } else if (response?.status === 404) {
-    client.observe((invocation) => ({ ...invocation, kind: "schemaMissed", node, request, withDeleted: true, id }), invokedAt);
+    client.observe((invocation) => ({ ...invocation, kind: "schemaMissed", node, request, withDeleted: true, scope, id }), invokedAt);
   }
 }
 

@@ -35,4 +35,20 @@ export const PLANTED: readonly PlantedBug[] = [
     also: [{ file: "lib/registry/topic/schema_log.ts", line: "      await this.current(deadline);\n", wrong: "" }],
     seedsMax: 40,
   },
+  {
+    name: "a node keeps its copy of the registry after it has missed records",
+    tier: "registry",
+    file: "lib/registry/topic/schema_log.ts",
+    line: "< nextOffset - copy.offset)",
+    wrong: "< nextOffset - copy.offset && copy !== this.#copy)",
+    seedsMax: 100,
+  },
+  {
+    name: "a recursive deletion leaves the modes of subjects",
+    tier: "registry",
+    file: "lib/registry/rest/settings.ts",
+    line: 'request.flag("recursive")',
+    wrong: "false",
+    seedsMax: 40,
+  },
 ];

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Io } from "../../lib/io/mod.ts";
 import { type NodeStorage, openStorage } from "../../lib/storage/mod.ts";
+import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import type { StorageSettings } from "../../lib/storage/settings.ts";
 import { readWholeFile, replaceFile } from "../../lib/storage/directory/durable_file.ts";
 import { GroupCommit } from "../../lib/storage/wal/group_commit.ts";
@@ -101,6 +102,39 @@ test("records of large commits survive the loss of the checkpoint", async () => 
   expect([0, 1].map((partition) => next.log(id(1).topicId, partition)!.logEndOffset)).toEqual([7, 1]);
   await next.close(deadline(io));
 });
+
+for (const steps of ["large", "truncation", "truncation large", "large truncation", "append-meanwhile"]) {
+  test(`records survive a compaction and then the loss of the checkpoint: ${steps}`, async () => {
+    const disk = memory();
+    const before = testIo(disk);
+    const storage = await started(before);
+    const settings = logSettings({ cleanupPolicy: { compact: true, delete: false } });
+    const log = storage.createLog(id(2), settings) as StoredLog;
+    const add = async (value: string) => {
+      append(log, batch(value, { key: `key${log.logEndOffset % 3}` }));
+      await durable(log);
+    };
+    for (const step of steps.split(" ")) {
+      await add(step === "large" ? text(0) : "small");
+      if (step === "truncation") await log.truncateTo(log.logEndOffset - 1, LATER);
+    }
+    for (let count = 0; count < 3; count++) {
+      await add("small");
+      log.roll();
+    }
+    const swap = log.swap.bind(log);
+    if (steps === "append-meanwhile") log.swap = (...change) => add("late").then(() => swap(...change));
+    log.configure({ ...settings, segmentBytes: 100 });
+    await storage.maintain();
+    const expected = await readAll(before, log);
+    disk.crash();
+    await disk.removeFile(`${DIRECTORY}/checkpoint`, LATER);
+    const io = testIo(disk);
+    const next = await openStorage(io, LARGE, DIRECTORY);
+    expect(await readAll(io, next.createLog(id(2), settings))).toEqual(expected);
+    await next.close(deadline(io));
+  });
+}
 
 test("a start marks a directory of an older version, because that version cannot read large commits", async () => {
   const io = testIo(memory());

@@ -62,7 +62,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
   if (!dependencies.discardsRaft) await raft.load(deadlineOf(dependencies, "raft.load"), manifest?.raftIndex ?? 0, isClean);
   const from = manifest?.wal ?? await startOf(dependencies, generations[0] ?? 0);
   const source = { io, nodeId, generations, path: (generation: number) => files.path(generation), keptBytesMax };
-  const replay = new Replay(dependencies);
+  const replay = new Replay(dependencies, manifest !== null);
   const kept: ScannedFrame[] = [];
   /** Position of the first frame that did not fit into memory. Frames from there on are read again for the replay. */
   let rest: WalPosition | null = null;
@@ -78,6 +78,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
     // damaged, the truncated part may be the only copy of its records. Raft entries change no file, so they are replayed during the check.
     end = await scanWal(source, from, (frame) => {
       replay.raft(frame, states);
+      if (manifest === null) states.findSwaps(frame);
       if (frame.staysValid && rest === null) kept.push(frame);
       else rest ??= frame.header;
       last = frame.header;
@@ -90,7 +91,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
   raft.checkCommitted();
   if (last !== null) await makeDurable(dependencies, last);
   const savedLogs = states.restore(dependencies, manifest, isClean);
-  if (manifest === null) await rebuildLogs(dependencies);
+  if (manifest === null) await rebuildLogs(dependencies, states);
   for (const saved of savedLogs) if (saved.pending !== undefined) await replay.pending(saved, saved.pending);
   if (last === null) {
     const generation = (generations.at(-1) ?? from.generation) + 1;
@@ -174,10 +175,33 @@ async function startOf({ io, files }: RecoveryDependencies, generation: number):
  */
 class LogStates {
   readonly #latest = new Map<string, { readonly state: Uint8Array; readonly sequence: number }>();
+  /** For each log, the frame with its latest truncation or deletion, and the latest such frame that a swap follows. */
+  readonly #cuts = new Map<string, { readonly latest: number; readonly beforeSwap: number }>();
 
   add({ topicId, partition, state }: LogStateEntry, sequence: number): void {
     // Copy the state, because the frame may not stay in memory.
     this.#latest.set(`${topicId}/${partition}`, { state: state.slice(), sequence });
+  }
+
+  /**
+   * Prepares a start without a checkpoint. The files already have all changes before a swap, and the WAL does not say where segments begin.
+   * So a log with a swap must be rebuilt from its files, and not from an earlier state.
+   */
+  findSwaps({ entries, batches, header: { sequence } }: ScannedFrame): void {
+    forEachEntry(entries, batches, {
+      log: ({ kind, topicId, partition }) => {
+        if (kind === "append" || kind === "logStart") return;
+        const key = `${topicId}/${partition}`;
+        const { latest = -1, beforeSwap = -1 } = this.#cuts.get(key) ?? {};
+        this.#cuts.set(key, kind === "swap" ? { latest, beforeSwap: latest } : { latest: sequence, beforeSwap });
+        if (kind === "swap") this.#latest.delete(key);
+      },
+    });
+  }
+
+  /** Returns the last frame that the replay must skip for a rebuilt log, or -1. */
+  skippedTo({ topicId, partition }: StoredLog): number {
+    return this.#cuts.get(`${topicId}/${partition}`)?.beforeSwap ?? -1;
   }
 
   /** Creates the logs in memory and returns their states. A state found in the WAL takes precedence over the one in the checkpoint. */
@@ -200,6 +224,7 @@ type AppendEntry = Extract<LogWalEntry, { kind: "append" }>;
 /** Applies the entries of the WAL to the logs and to Raft. */
 class Replay {
   readonly #dependencies: RecoveryDependencies;
+  readonly #hasCheckpoint: boolean;
   /** Logs with replayed entries. */
   readonly #changed = new Set<StoredLog>();
   /**
@@ -210,7 +235,8 @@ class Replay {
   /** Number of replayed appends. */
   appends = 0;
 
-  constructor(dependencies: RecoveryDependencies) {
+  constructor(dependencies: RecoveryDependencies, hasCheckpoint: boolean) {
+    this.#hasCheckpoint = hasCheckpoint;
     this.#dependencies = dependencies;
   }
 
@@ -238,6 +264,8 @@ class Replay {
     // Entries that cannot be applied synchronously: the first one that changes files, and all later ones.
     let waiting: LogWalEntry[] | null = null;
     const log = (entry: LogWalEntry): void => {
+      // A rebuilt log has the segments of its files. A swap could replace one to which the replay has added records.
+      if (entry.kind === "swap" && !this.#hasCheckpoint) return;
       if (waiting !== null) waiting.push(entry);
       else if (entry.kind !== "append") waiting = [entry];
       else if (staysValid) this.#collect(entry, sequence);
@@ -319,7 +347,7 @@ class Replay {
 }
 
 /** Rebuilds all logs without a checkpoint: finds them by their directories and reads all their segments. */
-async function rebuildLogs(dependencies: RecoveryDependencies): Promise<void> {
+async function rebuildLogs(dependencies: RecoveryDependencies, states: LogStates): Promise<void> {
   const { io, topicsDirectory } = dependencies;
   for (const topic of await listOrNothing(dependencies, topicsDirectory)) {
     if (topic.kind !== "directory" || !isUuidDirectory(topic.name)) continue;
@@ -332,7 +360,9 @@ async function rebuildLogs(dependencies: RecoveryDependencies): Promise<void> {
       // Skip logs that were already restored from their state in the WAL.
       if (bases.length === 0 || dependencies.find(topicId, Number(name)) !== null) continue;
       io.coveragePoint("storage.recovery.rebuild");
-      await dependencies.open(topicId, Number(name), true).repair.rebuild(bases);
+      const log = dependencies.open(topicId, Number(name), true);
+      log.recoveredTo = states.skippedTo(log);
+      await log.repair.rebuild(bases);
     }
   }
 }

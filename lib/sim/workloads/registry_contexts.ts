@@ -46,17 +46,7 @@ export const registryContexts: Workload = {
         ...SETTINGS.map((setting) => (node: string) => read(client, node, setting)),
         ...CONTEXTS.flatMap((name) => [false, true].map((withDeleted) => (node: string) => list(client, node, withDeleted, name))),
       ];
-      await Promise.all(reads.map(async (readFrom) => {
-        const answers = new Map<string, string>();
-        for (const node of nodesOf(context)) {
-          let answer;
-          while ((answer = await readFrom(node)) === undefined) await client.sleep(RETRY_MS);
-          answers.set(JSON.stringify(answer), node);
-        }
-        if (answers.size > 1) {
-          context.world.fail(`equal-registries: ${[...answers].map(([text, node]) => `${node} has ${text}`).join(", ")}`);
-        }
-      }));
+      await Promise.all(reads.map((readFrom) => compareNodes(client, readFrom)));
     }),
 
   oracles: namedOracles(["schema-ids", "lost-schema", "deleted-schema", "registry-settings"]),
@@ -106,6 +96,22 @@ function runOperations(client: Client, budget: Budget): Promise<void> {
     () => draws.chance(0.5) ? deleteModes() : remove(client, "deleteSubject", subject(), ""),
     () => draws.chance(0.5) ? read(client, node(), draws.pick(SETTINGS)) : list(client, node(), draws.chance(0.5), draws.pick(CONTEXTS)),
   ]);
+}
+
+/** Fails if the nodes give the same different answers twice. Once is not enough: a change with an unknown outcome may arrive meanwhile. */
+async function compareNodes(client: Client, readFrom: (node: string) => Promise<object | undefined>): Promise<void> {
+  for (let previous = "";;) {
+    const answers = new Map<string, string>();
+    for (const node of nodesOf(client.context)) {
+      let answer;
+      while ((answer = await readFrom(node)) === undefined) await client.sleep(RETRY_MS);
+      answers.set(JSON.stringify(answer), node);
+    }
+    if (answers.size === 1) return;
+    const difference = [...answers].map(([text, node]) => `${node} has ${text}`).join(", ");
+    if (difference === previous) return client.world.fail(`equal-registries: ${difference}`);
+    previous = difference;
+  }
 }
 
 /** Returns undefined if the node has not answered. */

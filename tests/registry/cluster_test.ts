@@ -93,3 +93,11 @@ test("an outdated node does not return the default context's schema for a subjec
   spyOn(cluster.node(1).services.schemas, "current").mockRejectedValueOnce(new RegistryError("unavailable", "No leader"));
   expect(await rest("GET /schemas/ids/2?subject=t")).toMatchObject(numbered(3));
 });
+
+test("a node asks the controller before it answers that the registry is empty", async () => {
+  await using cluster = await startNodes({ nodes: 1 });
+  const { controller, schemas, io } = cluster.node(1).services;
+  spyOn(controller, "current").mockResolvedValueOnce(true);
+  spyOn(controller, "catchUp").mockRejectedValueOnce(new Error("No controller"));
+  await expect(schemas.current(io.deadlines.in("test", 30_000))).rejects.toThrow("no contact with a controller");
+});

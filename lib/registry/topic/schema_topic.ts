@@ -1,6 +1,6 @@
 /** Creates, reads and writes the partition of `_schemas`. Reads use the handlers of Kafka's APIs, and so work on every node. */
 import { EARLIEST, LATEST, leaderOf, leaderOffsets, ledPartition, NODE_CALLER, readBatches, type Services } from "../../broker/mod.ts";
-import { type Deadline, unpooled } from "../../io/mod.ts";
+import { type Deadline, stopIfBroken, unpooled } from "../../io/mod.ts";
 import { kafkaError, type KafkaErrorName, type NodeId, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { Row } from "../../state/mod.ts";
 import { RegistryError } from "../state/mod.ts";
@@ -41,7 +41,7 @@ export async function schemaWriter(services: Services, deadline: Deadline): Prom
 
 async function end(services: Services, deadline: Deadline): Promise<Position | null> {
   const { controller } = services;
-  if (!controller.image.topics.has(SCHEMAS_TOPIC) && !await controller.current(deadline)) {
+  if (!controller.image.topics.has(SCHEMAS_TOPIC) && !await hasCaughtUp(services, deadline)) {
     throw unavailable("This node has no contact with a controller: ask another node, and check that a majority of the nodes runs");
   }
   const topic = controller.image.topics.get(SCHEMAS_TOPIC);
@@ -51,6 +51,18 @@ async function end(services: Services, deadline: Deadline): Promise<Position | n
     // ListOffsets fails on a leader that may have been replaced, and on a new one that does not know the high watermark yet.
     offset: await offsetAt(services, LATEST, deadline),
   };
+}
+
+/** `current` alone is not enough: under a lease, the metadata may lack a topic that was created a moment ago. */
+async function hasCaughtUp({ controller, io }: Services, deadline: Deadline): Promise<boolean> {
+  try {
+    if (!await controller.current(deadline)) return false;
+    await controller.catchUp(deadline);
+    return true;
+  } catch (error) {
+    stopIfBroken(io, error);
+    return false;
+  }
 }
 
 async function offsetAt(services: Services, timestamp: number, deadline: Deadline): Promise<number> {

@@ -1,5 +1,6 @@
 /** Starts with damaged or missing files. Acknowledged data must not be lost, not even by several starts in a row. */
 import { expect, test } from "bun:test";
+import { unpooled } from "../../lib/io/mod.ts";
 import type { Entry, NodeId } from "../../lib/raft/types.ts";
 import { CorruptLog, openStorage } from "../../lib/storage/mod.ts";
 import { faultyDisk } from "./faulty_disk.ts";
@@ -208,6 +209,24 @@ test("without a checkpoint, reads of missing records fail, except in a compacted
         await storage.close(deadline(io));
       }
     }
+  }
+});
+
+test("without a checkpoint, a log that was copied with gaps between its offsets stays readable", async () => {
+  const disk = memory();
+  let io = testIo(disk);
+  let storage = await openStorage(io, SETTINGS, DIRECTORY);
+  const copy = storage.createLog(id(1), SMALL);
+  for (let at = 0; at < 40; at++) copy.appendCopy(batch(`value ${at}`, { baseOffset: 3 * at, leaderEpoch: 0 }), unpooled, 1000);
+  await durable(copy);
+  const expected = await readAll(io, copy);
+  await storage.close(deadline(io));
+  await disk.removeFile(`${DIRECTORY}/checkpoint`, LATER);
+  for (let start = 0; start < 2; start++) {
+    io = testIo(disk);
+    storage = await openStorage(io, SETTINGS, DIRECTORY);
+    expect(await readAll(io, storage.createLog(id(1), SMALL))).toEqual(expected);
+    await storage.close(deadline(io));
   }
 });
 

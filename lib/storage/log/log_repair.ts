@@ -107,7 +107,11 @@ export class LogRepair {
       }
       const size = segment.written;
       const next = this.#log.segments[index + 1];
-      const end = await this.#refill(segment, next?.base, gap);
+      let hasGaps = false;
+      const end = await this.#refill(segment, next?.base, () => hasGaps = true);
+      if (hasGaps) gap();
+      // A gap in an intact file is no lost data: compaction has left it, here or in the log that was copied.
+      if (hasGaps && end === size) this.#log.expectCopies(0, this.#log.end);
       if (end === size) continue;
       const resumeAt = next === undefined ? await this.#store.endAfterDamage(segment, end, size) : next.base;
       if (resumeAt < 0) {

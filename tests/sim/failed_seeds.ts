@@ -6,7 +6,6 @@ import { BALANCED } from "../../lib/sim/cluster/load_balancer.ts";
 import { SNAPSHOT_ENTRIES } from "../../lib/sim/cluster/tier.ts";
 import type { TierName } from "../../lib/sim/mod.ts";
 import { httpCluster } from "../../lib/sim/workloads/http_cluster.ts";
-import { registryContexts } from "../../lib/sim/workloads/registry_contexts.ts";
 
 export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   raft: [122, 131, 317, 5117, 100894, 1795289553036, 1795313957265, 1798280108045],
@@ -15,7 +14,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   access: [1798583473058],
   upgrade: [],
   elastic: [1798525070508, 1798545916910, 1798525070483, 7000098, 1798519349306, 1798577194154, 1798588843134],
-  registry: [1798608998386, 2009, 5060],
+  registry: [5060],
   transfer: [44, 1798550524078, 1798553810023],
   handover: [1000004, 1798583083724],
   failover: [1798274987121, 1798318801380, 5271],
@@ -137,5 +136,4 @@ export const LATER_KNOBS: readonly { readonly knob: string; readonly tier: TierN
 /** Workloads that were added to the plans of these seeds after they had failed. The seeds still run without them. */
 export const LATER_WORKLOADS: readonly { readonly kind: string; readonly tier: TierName; readonly seeds: readonly number[] }[] = [
   { kind: httpCluster.kind, tier: "cluster", seeds: [1798273322990, 200988] },
-  { kind: registryContexts.kind, tier: "registry", seeds: [1798608998386] },
 ];

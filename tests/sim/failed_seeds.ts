@@ -49,6 +49,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     2756,
     1000072,
     6000099,
+    1798619179212,
     1795270632231,
     1795270632233,
     1795270632275,

@@ -10,6 +10,8 @@ import type { TopicModel } from "./topics.ts";
  * compaction needs many passes when it has little memory.
  */
 const ROUNDS_MAX = 1_000;
+/** A full storage looks for free space once a second. Until then, it writes no checkpoint, and so starts no compaction. */
+const FREE_SPACE_NOTICED_MS = 1_500;
 
 type StoredLog = NonNullable<ReturnType<NodeStorage["log"]>>;
 type Phase = (done: () => boolean) => void;
@@ -18,7 +20,8 @@ export function maintainEverything(run: StorageRun, phase: Phase): void {
   const node = run.serving;
   if (node === null || run.mayMissData) return;
   let isDone = false;
-  run.world.after(0, "maintain", node.incarnation, () => {
+  const delayMs = node.storage.health.state === "full" ? FREE_SPACE_NOTICED_MS : 0;
+  run.world.after(delayMs, "maintain", node.incarnation, () => {
     run.watch(node.incarnation, maintain(run, node), () => isDone = true, (error) => {
       throw error instanceof Violation ? error : new Violation(`Maintenance fails: ${error.stack}`);
     });

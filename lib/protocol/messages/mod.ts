@@ -7,6 +7,7 @@ import { AlterClientQuotas } from "./alter_client_quotas.ts";
 import { AlterConfigs } from "./alter_configs.ts";
 import { AlterPartitionReassignments } from "./alter_partition_reassignments.ts";
 import { AlterReplicaLogDirs } from "./alter_replica_log_dirs.ts";
+import { AlterShareGroupOffsets } from "./alter_share_group_offsets.ts";
 import { AlterUserScramCredentials } from "./alter_user_scram_credentials.ts";
 import { ApiVersions } from "./api_versions.ts";
 import { ConsumerGroupDescribe } from "./consumer_group_describe.ts";
@@ -58,7 +59,10 @@ import { RemoveRaftVoter } from "./remove_raft_voter.ts";
 import { RenewDelegationToken } from "./renew_delegation_token.ts";
 import { SaslAuthenticate } from "./sasl_authenticate.ts";
 import { SaslHandshake } from "./sasl_handshake.ts";
+import { ShareAcknowledge } from "./share_acknowledge.ts";
+import { ShareFetch } from "./share_fetch.ts";
 import { ShareGroupDescribe } from "./share_group_describe.ts";
+import { ShareGroupHeartbeat } from "./share_group_heartbeat.ts";
 import { StreamsGroupDescribe } from "./streams_group_describe.ts";
 import { SyncGroup } from "./sync_group.ts";
 import { TxnOffsetCommit } from "./txn_offset_commit.ts";
@@ -73,6 +77,7 @@ export * from "./alter_client_quotas.ts";
 export * from "./alter_configs.ts";
 export * from "./alter_partition_reassignments.ts";
 export * from "./alter_replica_log_dirs.ts";
+export * from "./alter_share_group_offsets.ts";
 export * from "./alter_user_scram_credentials.ts";
 export * from "./api_versions.ts";
 export * from "./consumer_group_describe.ts";
@@ -127,7 +132,10 @@ export * from "./remove_raft_voter.ts";
 export * from "./renew_delegation_token.ts";
 export * from "./sasl_authenticate.ts";
 export * from "./sasl_handshake.ts";
+export * from "./share_acknowledge.ts";
+export * from "./share_fetch.ts";
 export * from "./share_group_describe.ts";
+export * from "./share_group_heartbeat.ts";
 export * from "./streams_group_describe.ts";
 export * from "./sync_group.ts";
 export * from "./transaction_state.ts";
@@ -197,10 +205,14 @@ export const APIS: readonly AnyApi[] = [
   ConsumerGroupDescribe,
   ListConfigResources,
   DescribeTopicPartitions,
+  ShareGroupHeartbeat,
   ShareGroupDescribe,
+  ShareFetch,
+  ShareAcknowledge,
   AddRaftVoter,
   RemoveRaftVoter,
   StreamsGroupDescribe,
   DescribeShareGroupOffsets,
+  AlterShareGroupOffsets,
   DeleteShareGroupOffsets,
 ];

@@ -45,9 +45,9 @@ public class Golden {
         "IncrementalAlterConfigs", "AlterPartitionReassignments", "ListPartitionReassignments", "OffsetDelete",
         "DescribeClientQuotas", "AlterClientQuotas", "DescribeUserScramCredentials", "AlterUserScramCredentials",
         "DescribeQuorum", "UpdateFeatures", "DescribeCluster", "DescribeProducers", "UnregisterBroker", "DescribeTransactions",
-        "ListTransactions", "ConsumerGroupHeartbeat", "ConsumerGroupDescribe", "ListConfigResources", "DescribeTopicPartitions", "ShareGroupDescribe",
-        "AddRaftVoter", "RemoveRaftVoter", "StreamsGroupDescribe", "DescribeShareGroupOffsets",
-        "DeleteShareGroupOffsets");
+        "ListTransactions", "ConsumerGroupHeartbeat", "ConsumerGroupDescribe", "ListConfigResources", "DescribeTopicPartitions",
+        "ShareGroupHeartbeat", "ShareGroupDescribe", "ShareFetch", "ShareAcknowledge", "AddRaftVoter", "RemoveRaftVoter", "StreamsGroupDescribe", "DescribeShareGroupOffsets",
+        "AlterShareGroupOffsets", "DeleteShareGroupOffsets");
     static final String CLIENTS = "org.apache.kafka.common.message.";
     static final String COORDINATOR = "org.apache.kafka.coordinator.group.generated.";
     static final Map<String, String> STORED = new TreeMap<>(Map.of(

@@ -23,6 +23,7 @@ import { secretsSettings } from "./security/secure_settings.ts";
 import { tlsSettings } from "./security/tls_settings.ts";
 import { quotaSettings } from "./security/quota_settings.ts";
 import type { Setting } from "./setting.ts";
+import { shareSettings } from "./share_settings.ts";
 import { tuningSettings } from "./tuning_settings.ts";
 
 const HOUR = 3_600_000;
@@ -526,6 +527,7 @@ export const brokerSettings = [
   ...memory,
   ...connections,
   ...groups,
+  ...shareSettings,
   ...producers,
   ...transactions,
   ...secretsSettings,
@@ -548,6 +550,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "Memory", settings: memory },
   { title: "Connections and requests", settings: connections },
   { title: "Groups", settings: groups },
+  { title: "Share groups", settings: shareSettings },
   { title: "Producers", settings: producers },
   { title: "Transactions", settings: transactions },
   { title: "Secrets directory", settings: secretsSettings },

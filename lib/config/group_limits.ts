@@ -1,52 +1,51 @@
 /** Checks that group settings and their defaults are within the broker's configured minimum and maximum, as Apache Kafka does. */
+import { keyOf } from "./declare.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 
-interface Range {
-  /** Name of the per-group setting. The broker setting `group.<name>` provides its default. */
-  readonly name: string;
-  readonly byDefault: number;
-  readonly min: number;
-  readonly max: number;
-}
+/** The limited settings of single groups. `TYPE.NAME` has its default in `group.TYPE.NAME`, and its limits in `group.TYPE.min.NAME` and `max`. */
+const LIMITED = [
+  "consumer.session.timeout.ms",
+  "consumer.heartbeat.interval.ms",
+  "consumer.assignment.interval.ms",
+  "share.session.timeout.ms",
+  "share.heartbeat.interval.ms",
+  "share.record.lock.duration.ms",
+  "share.delivery.count.limit",
+  "share.partition.max.record.locks",
+] as const;
+type Limited = typeof LIMITED[number];
 
-const SESSION_TIMEOUT = "consumer.session.timeout.ms";
-const HEARTBEAT_INTERVAL = "consumer.heartbeat.interval.ms";
-
-const ranges = (settings: BrokerSettings): readonly Range[] => [
-  {
-    name: SESSION_TIMEOUT,
-    byDefault: settings.groupConsumerSessionTimeoutMs,
-    min: settings.groupConsumerMinSessionTimeoutMs,
-    max: settings.groupConsumerMaxSessionTimeoutMs,
-  },
-  {
-    name: HEARTBEAT_INTERVAL,
-    byDefault: settings.groupConsumerHeartbeatIntervalMs,
-    min: settings.groupConsumerMinHeartbeatIntervalMs,
-    max: settings.groupConsumerMaxHeartbeatIntervalMs,
-  },
-  {
-    name: "consumer.assignment.interval.ms",
-    byDefault: settings.groupConsumerAssignmentIntervalMs,
-    min: settings.groupConsumerMinAssignmentIntervalMs,
-    max: settings.groupConsumerMaxAssignmentIntervalMs,
-  },
-];
+const TIMEOUTS = (["consumer", "share"] as const).map((type) => [`${type}.session.timeout.ms`, `${type}.heartbeat.interval.ms`] as const);
 
 /** Returns the name of the broker setting that holds the minimum or maximum for a per-group setting. */
-const limitOf = (name: string, limit: "min" | "max"): string => name.replace("consumer.", `group.consumer.${limit}.`);
+const limitOf = (name: string, limit: "min" | "max"): string => `group.${name.replace(".", `.${limit}.`)}`;
 
-/** Checks that the broker's defaults and limits for consumer groups are consistent. Returns the errors, which prevent startup. */
+const KEYS = new Map(LIMITED.map((name) => [name, [`group.${name}`, limitOf(name, "min"), limitOf(name, "max")].map(keyOf)]));
+
+function rangeOf(name: Limited, settings: BrokerSettings) {
+  const [byDefault, min, max] = KEYS.get(name)!.map((key) => settings[key as keyof BrokerSettings]) as [number, number, number];
+  return { byDefault, min, max };
+}
+
+/** Returns a group's value of a setting. A stored value may be outside of the limits, because they can change with a restart. */
+export function limitedValue(name: Limited, overrides: ReadonlyMap<string, string>, settings: BrokerSettings): number {
+  const { byDefault, min, max } = rangeOf(name, settings);
+  return Math.min(Math.max(Number(overrides.get(name) ?? byDefault), min), max);
+}
+
+/** Checks that the broker's defaults and limits for groups are consistent. Returns the errors, which prevent startup. */
 export function groupDefaultProblems(settings: BrokerSettings): readonly string[] {
-  const problems = ranges(settings).flatMap(({ name, byDefault, min, max }) => {
+  const problems = LIMITED.flatMap((name) => {
+    const { byDefault, min, max } = rangeOf(name, settings);
     const [lowest, highest] = [`"${limitOf(name, "min")}=${min}"`, `"${limitOf(name, "max")}=${max}"`];
     if (min > max) return [`Cannot use ${lowest}: it is above ${highest}`];
     if (byDefault < min) return [`Cannot use "group.${name}=${byDefault}": it is below ${lowest}`];
     return byDefault > max ? [`Cannot use "group.${name}=${byDefault}": it is above ${highest}`] : [];
   });
-  const { groupConsumerSessionTimeoutMs: session, groupConsumerHeartbeatIntervalMs: heartbeat } = settings;
-  if (heartbeat >= session) {
-    problems.push(`Cannot use "group.${HEARTBEAT_INTERVAL}=${heartbeat}": it must be below "group.${SESSION_TIMEOUT}=${session}"`);
+  for (const [sessionName, heartbeatName] of TIMEOUTS) {
+    const [session, heartbeat] = [rangeOf(sessionName, settings).byDefault, rangeOf(heartbeatName, settings).byDefault];
+    if (heartbeat < session) continue;
+    problems.push(`Cannot use "group.${heartbeatName}=${heartbeat}": it must be below "group.${sessionName}=${session}"`);
   }
   return problems;
 }
@@ -56,17 +55,17 @@ export function groupDefaultProblems(settings: BrokerSettings): readonly string[
  * @param overrides the group's settings. Numeric values must already be validated as numbers.
  */
 export function checkGroupConfigs(settings: BrokerSettings, overrides: ReadonlyMap<string, string>): string | null {
-  const all = ranges(settings);
-  for (const { name, min, max } of all) {
+  for (const name of LIMITED) {
+    const { min, max } = rangeOf(name, settings);
     const value = overrides.get(name);
     if (value === undefined || (Number(value) >= min && Number(value) <= max)) continue;
-    return `Invalid value "${value}" for "${name}": accepted is a whole number from ${min} to ${max} (${limitOf(name, "min")}, ${
-      limitOf(name, "max")
-    })`;
+    const limits = `${limitOf(name, "min")}, ${limitOf(name, "max")}`;
+    return `Invalid value "${value}" for "${name}": accepted is a whole number from ${min} to ${max} (${limits})`;
   }
-  const [session, heartbeat] = all.map(({ name, byDefault }) => Number(overrides.get(name) ?? byDefault)) as [number, number];
-  const isChanged = overrides.has(SESSION_TIMEOUT) || overrides.has(HEARTBEAT_INTERVAL);
-  return isChanged && session <= heartbeat
-    ? `"${SESSION_TIMEOUT}" (${session}) must be above "${HEARTBEAT_INTERVAL}" (${heartbeat})`
-    : null;
+  for (const names of TIMEOUTS) {
+    const [session, heartbeat] = names.map((name) => limitedValue(name, overrides, settings)) as [number, number];
+    const isChanged = names.some((name) => overrides.has(name));
+    if (isChanged && session <= heartbeat) return `"${names[0]}" (${session}) must be above "${names[1]}" (${heartbeat})`;
+  }
+  return null;
 }

@@ -1,14 +1,15 @@
 /**
- * Settings of groups and of client metrics, as in Apache Kafka 4.4.0. Only the consumer group settings have an effect: Barnabas does not
- * support share groups, streams groups or client metrics. See docs/decisions/13_groups_and_features.md.
+ * Settings of groups and of client metrics, as in Apache Kafka 4.4.0. Those of streams groups and client metrics have no effect,
+ * because Barnabas does not support these. See docs/decisions/13_groups_and_features.md.
  * Sources: KIP-848, KIP-932, KIP-1071, KIP-714.
  */
-import { flag, int, list, text } from "./declare.ts";
-import { NO_SHARE_GROUPS } from "./no_effect.ts";
+import { flag, int, list, positive, text } from "./declare.ts";
+import { ASSIGNED_AT_ONCE } from "./no_effect.ts";
 import type { Synonym } from "./setting.ts";
+import { RECORDS } from "./share_settings.ts";
 
-/** Declares that a consumer group setting takes its default from the broker setting `brokerName`. */
-const consumer = (brokerName: string) => ({ synonyms: [{ name: brokerName, multiplier: 1 } satisfies Synonym] });
+/** Declares that a group setting takes its default from the broker setting `brokerName`. */
+const defaultIn = (brokerName: string) => ({ synonyms: [{ name: brokerName, multiplier: 1 } satisfies Synonym] });
 
 /**
  * Helper for declaring group settings that Barnabas ignores.
@@ -17,12 +18,14 @@ const consumer = (brokerName: string) => ({ synonyms: [{ name: brokerName, multi
  */
 const withoutEffect = (noEffect: string) => (brokerName?: string) => ({
   noEffect,
-  ...(brokerName === undefined ? { synonyms: [] } : consumer(brokerName)),
+  ...(brokerName === undefined ? { synonyms: [] } : defaultIn(brokerName)),
 });
-const share = withoutEffect(NO_SHARE_GROUPS.noEffect);
 const streams = withoutEffect("streams groups are not supported (KIP-1071)");
 const clientMetrics = withoutEffect("the broker does not collect metrics from clients (KIP-714)")();
 
+const ONLY_BARNABAS = { own: true } as const;
+/** The duration has at least one part. */
+const OFFSET_RESET = /^(?:latest|earliest|by_duration:P(?=.)(?:\d+D)?(?:T(?=.)(?:\d+H)?(?:\d+M)?(?:\d+(?:\.\d+)?S)?)?)$/;
 const ASSIGNMENT_INTERVAL = { min: 0, max: 15_000 };
 const HEARTBEAT_INTERVAL = { min: 5_000, max: 15_000 };
 const SESSION_TIMEOUT = { min: 45_000, max: 60_000 };
@@ -30,57 +33,73 @@ const SESSION_TIMEOUT = { min: 45_000, max: 60_000 };
 export const groupSettings = [
   int("consumer.assignment.interval.ms", 1_000, "Shortest time between two assignments of a consumer group", {
     min: 0,
-    ...consumer("group.consumer.assignment.interval.ms"),
+    ...defaultIn("group.consumer.assignment.interval.ms"),
   }),
   int("consumer.heartbeat.interval.ms", 5_000, "Heartbeat interval of the members of a consumer group", {
     min: 1,
-    ...consumer("group.consumer.heartbeat.interval.ms"),
+    ...defaultIn("group.consumer.heartbeat.interval.ms"),
   }),
   int("consumer.session.timeout.ms", 45_000, "Time without heartbeats after which a consumer group removes a member", {
     min: 1,
-    ...consumer("group.consumer.session.timeout.ms"),
+    ...defaultIn("group.consumer.session.timeout.ms"),
   }),
-  flag("errors.deadletterqueue.copy.record.enable", false, "Whether a share group copies whole records to its dead-letter topic", share()),
-  text("errors.deadletterqueue.topic.name", "", "Topic for the records that a share group cannot deliver", {
+  flag("errors.deadletterqueue.copy.record.enable", false, "Whether a dead letter has the key and the value of its record"),
+  text("errors.deadletterqueue.topic.name", "", "Topic for the records that a share group has rejected or delivered too often", {
     form: { accepted: "a name that does not start with two underscores", matches: /^(?!__)/ },
-    ...share(),
   }),
   int("share.assignment.interval.ms", 1_000, "Shortest time between two assignments of a share group", {
     ...ASSIGNMENT_INTERVAL,
-    ...share("group.share.assignment.interval.ms"),
+    ...withoutEffect(ASSIGNED_AT_ONCE.noEffect)("group.share.assignment.interval.ms"),
   }),
-  text("share.auto.offset.reset", "latest", "Where a new share group starts to read", {
-    form: { accepted: "latest, earliest, or by_duration:PnDTnHnMn.nS", matches: /^(?:latest|earliest|by_duration:P(?=.)\w.*)$/ },
-    ...share(),
+  text("share.auto.offset.reset", "latest", "Where a share group starts to read a topic", {
+    form: { accepted: "latest, earliest, or by_duration:PnDTnHnMn.nS", matches: OFFSET_RESET },
   }),
-  int("share.delivery.count.limit", 5, "How often a share group delivers a record at most", {
-    min: 2,
-    max: 10,
-    ...share("group.share.delivery.count.limit"),
-  }),
-  int("share.heartbeat.interval.ms", 5_000, "Heartbeat interval of the members of a share group", {
-    ...HEARTBEAT_INTERVAL,
-    ...share("group.share.heartbeat.interval.ms"),
-  }),
-  text("share.isolation.level", "read_uncommitted", "Whether a share group reads records of open transactions", {
+  flag("share.delayed.delivery.enable", false, "Whether a record waits until the time in its timestamp", ONLY_BARNABAS),
+  positive(
+    "share.delivery.count.limit",
+    5,
+    "How often a share group delivers a record at most",
+    defaultIn("group.share.delivery.count.limit"),
+  ),
+  positive(
+    "share.heartbeat.interval.ms",
+    5_000,
+    "Heartbeat interval of the members of a share group",
+    defaultIn("group.share.heartbeat.interval.ms"),
+  ),
+  text("share.isolation.level", "read_uncommitted", "Whether a share group reads records of open and aborted transactions", {
     oneOf: ["read_committed", "read_uncommitted"],
-    ...share(),
   }),
-  int("share.partition.max.record.locks", 2_000, "Largest number of records per partition that a share group may lock", {
-    min: 100,
-    max: 4_000,
-    ...share("group.share.partition.max.record.locks"),
+  positive(
+    "share.partition.max.record.locks",
+    2_000,
+    "Largest number of records per partition that a share group may lock",
+    defaultIn("group.share.partition.max.record.locks"),
+  ),
+  int(
+    "share.partition.max.waiting.records",
+    10_000,
+    "Number of records per partition that may wait for a retry, their timestamp or the dead-letter topic before they hold up newer ones",
+    { ...RECORDS, ...ONLY_BARNABAS },
+  ),
+  positive(
+    "share.record.lock.duration.ms",
+    30_000,
+    "How long a member of a share group may lock a record",
+    defaultIn("group.share.record.lock.duration.ms"),
+  ),
+  flag("share.renew.acknowledge.enable", true, "Whether members of a share group may extend a record lock"),
+  positive("share.retry.backoff.max.ms", 3_600_000, "Longest delay before a record is delivered again", ONLY_BARNABAS),
+  int("share.retry.backoff.ms", 0, "Delay before the second delivery of a record. It doubles with each further one", {
+    min: 0,
+    ...ONLY_BARNABAS,
   }),
-  int("share.record.lock.duration.ms", 30_000, "How long a member of a share group may lock a record", {
-    min: 15_000,
-    max: 60_000,
-    ...share("group.share.record.lock.duration.ms"),
-  }),
-  flag("share.renew.acknowledge.enable", true, "Whether members of a share group may extend a record lock", share()),
-  int("share.session.timeout.ms", 45_000, "Time without heartbeats after which a share group removes a member", {
-    ...SESSION_TIMEOUT,
-    ...share("group.share.session.timeout.ms"),
-  }),
+  positive(
+    "share.session.timeout.ms",
+    45_000,
+    "Time without heartbeats after which a share group removes a member",
+    defaultIn("group.share.session.timeout.ms"),
+  ),
   int("streams.assignment.interval.ms", 1_000, "Shortest time between two assignments of a streams group", {
     ...ASSIGNMENT_INTERVAL,
     ...streams("group.streams.assignment.interval.ms"),

@@ -2,7 +2,7 @@
 
 export const SYNCED = { noEffect: "every batch is synced before it is acknowledged" };
 export const NO_REMOTE_STORAGE = { noEffect: "Barnabas has no remote storage, all records stay in the data directory" };
-export const NO_SHARE_GROUPS = { noEffect: "share groups are not supported (KIP-932)" };
+export const ASSIGNED_AT_ONCE = { noEffect: "a member of a share group gets its partitions at once" };
 export const GROWING_FILES = { noEffect: "segment files grow as records are written" };
 export const INDEX_SIZE = { min: 4, noEffect: "an index grows with its segment" };
 export const NO_JITTER = { noEffect: "segments roll exactly when they are due" };

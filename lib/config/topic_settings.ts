@@ -12,7 +12,6 @@ import {
   LZ4_LEVEL,
   NO_JITTER,
   NO_REMOTE_STORAGE,
-  NO_SHARE_GROUPS,
   SYNCED,
   ZSTD_LEVEL,
 } from "./no_effect.ts";
@@ -70,7 +69,7 @@ export const topicSettings = [
   durationMs("delete.retention.ms", 86_400_000, "Minimum time for which a tombstone stays readable after the first compaction", {
     synonyms: broker("log.cleaner.delete.retention.ms"),
   }),
-  flag("errors.deadletterqueue.group.enable", false, "Whether share groups may use the topic for dead letters", NO_SHARE_GROUPS),
+  flag("errors.deadletterqueue.group.enable", false, "Whether share groups may use the topic for dead letters"),
   durationMs("file.delete.delay.ms", 60_000, "How long the files of a deleted segment stay on disk", {
     synonyms: broker("log.segment.delete.delay.ms"),
   }),

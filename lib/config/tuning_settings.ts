@@ -6,7 +6,7 @@ import { NO_REMOTE_STORAGE } from "./no_effect.ts";
 const because = (noEffect: string) => ({ live: true, noEffect });
 const THREADS = because("one event loop serves all clients");
 const CLEANER = because("one log at a time is compacted, with log.cleaner.dedupe.buffer.size of memory");
-const GROUPS = because("share groups and streams groups are not supported");
+const NO_BUFFER = { ...because("its records are written like all others"), min: 524_288 };
 const REMOTE = because(NO_REMOTE_STORAGE.noEffect);
 const REMOTE_LIMIT = { ...REMOTE, min: 1 };
 
@@ -34,15 +34,12 @@ export const tuningSettings = [
     "Whether to check that a partition belongs to the transaction",
     because("the broker always checks this"),
   ),
-  int("group.coordinator.cached.buffer.max.bytes", 1_048_588, "Write buffer of the group coordinator", {
-    ...because("its records are written like all others"),
-    min: 524_288,
+  int("group.coordinator.cached.buffer.max.bytes", 1_048_588, "Write buffer of the group coordinator", NO_BUFFER),
+  int("share.coordinator.cached.buffer.max.bytes", 1_048_588, "Write buffer of the share coordinator", NO_BUFFER),
+  int("group.streams.assignment.interval.ms", 1_000, "Time between two assignments of a streams group", {
+    ...because("streams groups are not supported"),
+    min: 0,
   }),
-  int("share.coordinator.cached.buffer.max.bytes", 1_048_588, "Write buffer of the share coordinator", { ...GROUPS, min: 524_288 }),
-  int("group.share.assignment.interval.ms", 1_000, "Time between two assignments of a share group", { ...GROUPS, min: 0 }),
-  int("group.streams.assignment.interval.ms", 1_000, "Time between two assignments of a streams group", { ...GROUPS, min: 0 }),
-  flag("errors.deadletterqueue.auto.create.topics.enable", false, "Whether the dead-letter topics of share groups are created", GROUPS),
-  text("errors.deadletterqueue.topic.name.prefix", "dlq.", "Required start of the names of dead-letter topics", GROUPS),
   flag("follower.fetch.last.tiered.offset.enable", false, "Whether new followers skip remote records", REMOTE),
   positive("remote.fetch.max.wait.ms", 500, "Timeout of a remote fetch", REMOTE),
   long("remote.list.offsets.request.timeout.ms", 30_000, "Timeout of a remote offset search", REMOTE_LIMIT),

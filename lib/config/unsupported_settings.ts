@@ -2,6 +2,7 @@
  * Settings of Apache Kafka 4.4.0 that Barnabas does not support, with the reason. Most are ignored. If ignoring a value would be dangerous,
  * as with security settings, the broker refuses to start.
  */
+import { ASSIGNED_AT_ONCE } from "./no_effect.ts";
 import { isMisspelled } from "./names.ts";
 import { isSecret } from "./security/secrets.ts";
 import { withoutUrlSecrets } from "./setting.ts";
@@ -218,11 +219,9 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
     group: "groups",
     why: "the coordinator has no threads of its own, and its records are written like all others",
   },
-  {
-    names: /^(?:group\.(?:share|streams)|share)\./,
-    group: "groups",
-    why: "share groups (KIP-932) and streams groups (KIP-1071) are not supported",
-  },
+  { names: /^share\.(?:coordinator|fetch)\./, group: "groups", why: "the group coordinator also stores the state of share groups" },
+  { names: /^group\.share\.m..\.assignment\./, group: "groups", why: ASSIGNED_AT_ONCE.noEffect },
+  { names: /^group\.streams\./, group: "groups", why: "streams groups (KIP-1071) are not supported" },
   {
     names: /^(?:confluent\.|rest\.|schema\.registry\.)/,
     group: "other programs",

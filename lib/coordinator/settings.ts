@@ -1,6 +1,6 @@
 /** The coordinator's settings, read from the node's settings. */
 import { toNumberOrInfinity } from "../protocol/mod.ts";
-import type { BrokerSettings } from "../config/mod.ts";
+import { type BrokerSettings, limitedValue } from "../config/mod.ts";
 import { type ConsumerGroupSettings, isAssignorName } from "../state/groups/mod.ts";
 import type { InternalTopicSettings } from "./internal_topic.ts";
 import type { CoordinatorSettings } from "./types.ts";
@@ -115,30 +115,10 @@ function overridden(
   settings: BrokerSettings,
   overrides: ReadonlyMap<string, string>,
 ): ConsumerGroupSettings {
-  // A stored value may be outside of the limits, because they can change with a restart of the broker.
-  const valueOf = (name: string, otherwise: number, min: number, max: number) => {
-    const value = overrides.get(name);
-    return value === undefined ? otherwise : Math.min(Math.max(Number(value), min), max);
-  };
   return {
     ...byDefault,
-    sessionTimeoutMs: valueOf(
-      "consumer.session.timeout.ms",
-      byDefault.sessionTimeoutMs,
-      settings.groupConsumerMinSessionTimeoutMs,
-      settings.groupConsumerMaxSessionTimeoutMs,
-    ),
-    heartbeatIntervalMs: valueOf(
-      "consumer.heartbeat.interval.ms",
-      byDefault.heartbeatIntervalMs,
-      settings.groupConsumerMinHeartbeatIntervalMs,
-      settings.groupConsumerMaxHeartbeatIntervalMs,
-    ),
-    assignmentIntervalMs: valueOf(
-      "consumer.assignment.interval.ms",
-      byDefault.assignmentIntervalMs,
-      settings.groupConsumerMinAssignmentIntervalMs,
-      settings.groupConsumerMaxAssignmentIntervalMs,
-    ),
+    sessionTimeoutMs: limitedValue("consumer.session.timeout.ms", overrides, settings),
+    heartbeatIntervalMs: limitedValue("consumer.heartbeat.interval.ms", overrides, settings),
+    assignmentIntervalMs: limitedValue("consumer.assignment.interval.ms", overrides, settings),
   };
 }

@@ -60,9 +60,9 @@ describe("explainUnknown()", () => {
       isKafkas: true,
       text: expect.stringContaining("You can set it for a single group"),
     });
-    expect(explainUnknown("share.session.timeout.ms")).toMatchObject({
+    expect(explainUnknown("streams.session.timeout.ms")).toMatchObject({
       isKafkas: true,
-      text: expect.stringContaining("It has no effect in Barnabas: share groups are not supported"),
+      text: expect.stringContaining("It has no effect in Barnabas: streams groups are not supported"),
     });
     expect(explainUnknown("log.retenton.ms")).toEqual({
       isKafkas: false,

@@ -305,7 +305,7 @@ describe("describeConfigs", () => {
 describe("configs of groups and client metrics subscriptions", () => {
   test("are described like Kafka's, with defaults and synonyms", async () => {
     const broker = await startBroker();
-    const group = await show(broker, GROUP, "g", ["consumer.session.timeout.ms", "share.auto.offset.reset"]);
+    const group = await show(broker, GROUP, "g", ["consumer.session.timeout.ms", "streams.assignor.name"]);
     expect(group).toMatchObject({
       errorCode: 0,
       errorMessage: "",
@@ -319,15 +319,15 @@ describe("configs of groups and client metrics subscriptions", () => {
           documentation: expect.not.stringContaining("No effect"),
         },
         {
-          name: "share.auto.offset.reset",
-          value: "latest",
+          name: "streams.assignor.name",
+          value: "sticky",
           configSource: 5,
           configType: 2,
-          documentation: expect.stringContaining("No effect in Barnabas: share groups"),
+          documentation: expect.stringContaining("No effect in Barnabas: streams groups"),
         },
       ],
     });
-    expect((await show(broker, GROUP, "g")).configs).toHaveLength(21);
+    expect((await show(broker, GROUP, "g")).configs).toHaveLength(25);
     const metrics = await show(broker, CLIENT_METRICS, "m");
     expect(metrics.configs.map(({ name, value, synonyms }) => [name, value, synonyms])).toEqual([
       ["interval.ms", "300000", []],

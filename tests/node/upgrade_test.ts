@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { nextTurn } from "../../lib/io/mod.ts";
 import { Identity } from "../../lib/peers/handshake.ts";
 import { APIS, ApiVersions, DeleteGroups, nodeId, TxnOffsetCommit, UpdateFeatures } from "../../lib/protocol/mod.ts";
-import { VERSION_FEATURE, versionLevel } from "../../lib/state/mod.ts";
+import { featureLevel, VERSION_FEATURE, versionLevel } from "../../lib/state/mod.ts";
 import { runWith } from "../cli/fake.ts";
 import { added } from "../security/acls.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -29,9 +29,9 @@ async function startMixed(delayMs: string, settings: Readonly<Record<string, str
   return { cluster, levels, [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() };
 }
 
-async function setLevel(cluster: TestCluster, id: number, maxVersionLevel: number, validateOnly = false): Promise<string | null> {
+async function setLevel(cluster: TestCluster, id: number, maxVersionLevel: number, validateOnly = false, feature = VERSION_FEATURE) {
   using client = await TestClient.connect({ address: cluster.address(id) });
-  const featureUpdates = [{ feature: VERSION_FEATURE, maxVersionLevel, allowDowngrade: true, upgradeType: 3 }];
+  const featureUpdates = [{ feature, maxVersionLevel, allowDowngrade: true, upgradeType: 3 }];
   return (await client.call(UpdateFeatures, { timeoutMs: 10_000, featureUpdates, validateOnly })).errorMessage;
 }
 
@@ -52,6 +52,21 @@ test("the version level rises by itself when the last node is upgraded, and an o
   const log = collectLog();
   void cluster.start(3);
   await log.until("Upgrade node 3");
+});
+
+test("share.version is 0 and cannot change until the last node supports level 3", async () => {
+  let levelMax = 2;
+  await using cluster = await TestCluster.start({ settings: { [DELAY]: "0" }, tuningOf: (id) => id === 3 ? { levelMax } : {} });
+  const shareVersion = () => featureLevel(cluster.node(1).controller.image, "share.version");
+  expect(shareVersion()).toBe(0);
+  expect(await setLevel(cluster, 1, 1, false, "share.version")).toContain("needs version level 3, and the cluster has level 2");
+  await cluster.stop(3);
+  levelMax = 3;
+  await cluster.start(3);
+  await cluster.until((image) => versionLevel(image) === 3);
+  expect(shareVersion()).toBe(2);
+  expect(await setLevel(cluster, 1, 1, false, "share.version")).toBeNull();
+  await cluster.until((image) => featureLevel(image, "share.version") === 1);
 });
 
 test("below level 2, all founders keep their votes, and no new command is sent to a controller that may not know it", async () => {

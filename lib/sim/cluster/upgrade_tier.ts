@@ -1,13 +1,14 @@
 /**
- * The runs of the cluster tier with a rolling upgrade. The cluster starts at version level 1, and nodes are upgraded and go back while
+ * The runs of the cluster tier with a rolling upgrade. The cluster starts at an older version level, and nodes are upgraded and go back while
  * faults happen. Then all are upgraded, and the level rises. Each node has its own rack, and consumers read from one of these racks.
  */
+import { VERSION_LEVEL_MAX } from "../../state/mod.ts";
 import { RACKS } from "../broker/knobs.ts";
 import { BrokerRun } from "../broker/run.ts";
 import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { clusterTier } from "./tier.ts";
-import { OLD_NODE, UPGRADE_AT } from "./upgrades.ts";
+import { OLD_LEVEL, OLD_NODE, UPGRADE_AT } from "./upgrades.ts";
 
 /** Fraction of runs that start at the highest level. Only then do consumers read from followers during all faults. */
 const UPGRADED_CHANCE = 0.4;
@@ -28,7 +29,12 @@ export const upgradeTier: Tier = {
     });
     const early = Array.from({ length: nodes }, () => restart(1 + draws.below(nodes), draws.between(0, upgradeAt)));
     const rolling = Array.from({ length: nodes }, (_, at) => restart(at + 1, upgradeAt + at * draws.between(100, 600)));
-    const upgrade = { [UPGRADE_AT]: upgradeAt, [OLD_NODE]: 1 + draws.below(nodes), "version.level.delay.ms": draws.below(1_000) };
+    const upgrade = {
+      [UPGRADE_AT]: upgradeAt,
+      [OLD_NODE]: 1 + draws.below(nodes),
+      [OLD_LEVEL]: 1 + new Draws(seed, "plan/old_level").below(VERSION_LEVEL_MAX - 1),
+      "version.level.delay.ms": draws.below(1_000),
+    };
     return {
       ...rest,
       tier: "upgrade",

@@ -8,7 +8,7 @@ export { refusalOfRemoval } from "./nodes/decide_leaving.ts";
 export { preferredElectionResult } from "./partitions/decide_leaders.ts";
 export { mayElectPreferred } from "./partitions/leadership.ts";
 export { hasPartitionsToHandOver, isNeeded, worksWithout } from "./partitions/full_disk.ts";
-export { FEATURE_LEVELS, featureLevel, featureLevels } from "./features.ts";
+export { FEATURE_LEVELS, featureLevel, featureLevels, refusalOfFeature } from "./features.ts";
 export type * from "./image.ts";
 export { MetadataMachine } from "./machine.ts";
 export { decodeRecords, encodeRecords, levelOfRecord, type MetadataRecord, UnreadableMetadata } from "./records.ts";

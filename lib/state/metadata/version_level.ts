@@ -13,12 +13,15 @@ export const VERSION_LEVELS = {
   first: 1,
   /** Nodes join and leave, voters change, and partitions move. */
   elastic: 2,
+  /** Share groups: their records in `__consumer_offsets`, and their requests between nodes. */
+  queues: 3,
 } as const;
 
 /** What each level permits, starting with level 1. Never change the row of a released level: add a level instead. */
 const LEVELS = [
   { lastRecordId: 16, peerVersion: 5 },
   { lastRecordId: 24, peerVersion: 6 },
+  { lastRecordId: 24, peerVersion: 7 },
 ] as const;
 
 /** The highest level that this version supports. */

@@ -54,7 +54,7 @@ test("AlterReplicaLogDirs accepts only the data directory, and only for partitio
 test("UpdateFeatures refuses unknown features and levels, and a lower level without permission", async () => {
   const change = (feature: string, maxVersionLevel: number, upgradeType = 1) => ({ feature, maxVersionLevel, upgradeType });
   const update = (...featureUpdates: object[]) => errors(updateFeatures, { featureUpdates, validateOnly: true });
-  expect(await update(change("share.version", 1))).toEqual(["INVALID_UPDATE_VERSION"]);
+  expect(await update(change("streams.version", 1))).toEqual(["INVALID_UPDATE_VERSION"]);
   expect(await update(change("transaction.version", 3))).toEqual(["INVALID_UPDATE_VERSION"]);
   expect(await update(change("transaction.version", 1))).toEqual(["INVALID_UPDATE_VERSION"]);
   expect(await update(change("transaction.version", 1, 2), change("transaction.version", 2))).toEqual(["NONE"]);

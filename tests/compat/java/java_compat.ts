@@ -264,7 +264,8 @@ scenario("FeatureCommand finds the features of groups and transactions", async (
   const { stdout } = await tool("features", ["describe"]);
   expect(stdout).toMatch(/group\.version.*FinalizedVersionLevel: 1/);
   expect(stdout).toMatch(/transaction\.version.*FinalizedVersionLevel: 2/);
-  expect(stdout).toMatch(/barnabas\.version.*SupportedMinVersion: 1.*FinalizedVersionLevel: 2/);
+  expect(stdout).toMatch(/barnabas\.version.*SupportedMinVersion: 1.*FinalizedVersionLevel: 3/);
+  expect(stdout).toMatch(/share\.version.*FinalizedVersionLevel: 2/);
 });
 
 scenario("BrokerApiVersionsCommand, LogDirsCommand and MetadataQuorumCommand understand the broker", async () => {

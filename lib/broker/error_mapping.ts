@@ -59,17 +59,57 @@ export function kafkaErrorOf(error: unknown, family: ApiFamily = "other"): Kafka
 }
 
 /** API keys of the requests that group coordinators and transaction coordinators answer, and of FindCoordinator. */
-const COORDINATOR_KEYS: ReadonlySet<number> = new Set([8, 9, 10, 11, 12, 13, 14, 15, 16, 22, 24, 25, 26, 28, 42, 47, 65, 66, 68, 69]);
+const COORDINATOR_KEYS: ReadonlySet<number> = new Set([
+  8,
+  9,
+  10,
+  11,
+  12,
+  13,
+  14,
+  15,
+  16,
+  22,
+  24,
+  25,
+  26,
+  28,
+  42,
+  47,
+  65,
+  66,
+  68,
+  69,
+  76,
+  77,
+  90,
+  91,
+  92,
+]);
 
 export function apiFamilyOf(apiKey: number): ApiFamily {
   if (apiKey === 0) return "produce";
-  if (apiKey === 1) return "fetch";
+  if (apiKey === 1 || apiKey === 78) return "fetch";
   return COORDINATOR_KEYS.has(apiKey) ? "coordinator" : "other";
 }
 
 /** Replaces REQUEST_TIMED_OUT with an error that clients expect from a group coordinator. */
 export const groupWriteError = (error: KafkaErrorName): KafkaErrorName =>
   error === "REQUEST_TIMED_OUT" ? CODES.unknownOutcome.coordinator : error;
+
+/** The errors of a partition that share consumers expect. Java's stops at any other. */
+const SHARE_FETCH_ERRORS: ReadonlySet<KafkaErrorName> = new Set([
+  "NONE",
+  "NOT_LEADER_OR_FOLLOWER",
+  "UNKNOWN_TOPIC_ID",
+  "UNKNOWN_TOPIC_OR_PARTITION",
+  "TOPIC_AUTHORIZATION_FAILED",
+  "CORRUPT_MESSAGE",
+  "UNKNOWN_SERVER_ERROR",
+]);
+
+/** Replaces the errors of the coordinator and of other nodes with one after which a share consumer tries again. */
+export const shareFetchError = (error: KafkaErrorName): KafkaErrorName => SHARE_FETCH_ERRORS.has(error) ? error : "KAFKA_STORAGE_ERROR";
 
 /** Replaces the error of a lost connection to the leader with one that tells the client that records may have been deleted. */
 export const recordDeletionError = (error: KafkaErrorName): KafkaErrorName =>

@@ -48,3 +48,6 @@ export { type ListenerTls, unmappedSubject } from "./connections/listener_tls.ts
 export { Quotas } from "./security/quotas/quotas.ts";
 export { topicChanges } from "./operations/topics.ts";
 export { Traffic } from "./traffic.ts";
+export { Shares } from "./share/share_groups.ts";
+export { ShareSessions } from "./share/sessions.ts";
+export type * from "./share/types.ts";

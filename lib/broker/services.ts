@@ -21,6 +21,8 @@ import type { StoppedBrokers } from "./metadata/stopped_brokers.ts";
 import type { RecordCheck } from "./produce/types.ts";
 import type { TransactionPartitions } from "./produce/transaction_partitions.ts";
 import type { Quotas } from "./security/quotas/quotas.ts";
+import type { ShareSessions } from "./share/sessions.ts";
+import type { ShareGroups } from "./share/types.ts";
 import type { Traffic } from "./traffic.ts";
 
 export interface Services {
@@ -39,6 +41,8 @@ export interface Services {
   readonly partitions: Partitions;
   readonly storage: Storage;
   readonly groups: GroupCoordinator;
+  readonly shares: ShareGroups;
+  readonly shareSessions: ShareSessions;
   readonly transactions: TransactionCoordinator;
   readonly transactionPartitions: TransactionPartitions;
   readonly markers: MarkerWriter;

@@ -15,7 +15,7 @@ import {
 import { encodeBatches, replayBatches } from "./log_format.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardHost } from "./shard_host.ts";
-import type { RebalancedGroup } from "./types.ts";
+import type { FencedWriter, RebalancedGroup } from "./types.ts";
 
 export type GroupHost = ShardHost<Command, GroupAppend, GroupShard>;
 
@@ -24,11 +24,17 @@ export class GroupShard implements Shard<Command, GroupAppend> {
   /** Number of records passed to `write` so far, including rejected ones. */
   recordsWritten = 0;
   readonly #onRebalanced: (group: RebalancedGroup) => void;
+  readonly #onFenced: (fenced: readonly FencedWriter[]) => void;
 
   /** @param onRebalanced called when the result of a rebalance is durable. The callback must not call methods of this object. */
-  constructor(settings: GroupSettings, onRebalanced: (group: RebalancedGroup) => void) {
+  constructor(
+    settings: GroupSettings,
+    onRebalanced: (group: RebalancedGroup) => void,
+    onFenced: (fenced: readonly FencedWriter[]) => void,
+  ) {
     this.groups = new GroupsMachine(settings);
     this.#onRebalanced = onRebalanced;
+    this.#onFenced = onFenced;
   }
 
   step(command: Command, now: Now): Effects {
@@ -61,6 +67,10 @@ export class GroupShard implements Shard<Command, GroupAppend> {
   committed({ records }: GroupAppend): void {
     for (const group of rebalancedBy(records)) this.#onRebalanced(group);
     for (const record of records) if (record.kind === "consumerTarget") this.#assigned(record.groupId);
+    const fenced = records.flatMap((record) =>
+      record.kind === "sharePosition" && record.fences ? [{ ...record, writer: record.fences }] : []
+    );
+    if (fenced.length > 0) this.#onFenced(fenced);
   }
 
   /** Passes the new target assignment of a consumer group to `onRebalanced`. */

@@ -15,6 +15,7 @@ import type {
   DeleteOffsetsReply,
   DescribedConsumerGroup,
   DescribedGroup,
+  DescribedShareGroup,
   EndTransactionReply,
   GroupAppend,
   GroupStateName,
@@ -22,6 +23,9 @@ import type {
   JoinReply,
   LeaveReply,
   ListedGroup,
+  PositionChange,
+  SharePositionsReply,
+  ShareProgress,
   SyncReply,
 } from "../state/groups/mod.ts";
 import type { MetadataDelta } from "../state/metadata/image.ts";
@@ -36,7 +40,16 @@ import { OffsetExpiry } from "./offset_expiry.ts";
 import { Shards } from "./shards.ts";
 import { TopicDeletions } from "./topic_deletions.ts";
 import { TopicsOfGroups } from "./topics.ts";
-import type { Awaitable, CoordinatorSettings, FetchedOffsets, GroupCoordinator, GroupStats, MaySee, RebalancedGroup } from "./types.ts";
+import type {
+  Awaitable,
+  CoordinatorSettings,
+  FencedWriter,
+  FetchedOffsets,
+  GroupCoordinator,
+  GroupStats,
+  MaySee,
+  RebalancedGroup,
+} from "./types.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -61,6 +74,7 @@ export class Groups implements GroupCoordinator {
   readonly #shards: Shards<Command, GroupAppend, GroupShard>;
   readonly #watching: { cancel(): void };
   #rebalancedListeners: ((group: RebalancedGroup) => void)[] = [];
+  #onSharesFenced: (fenced: readonly FencedWriter[]) => void = () => {};
   #rebalances = 0;
 
   /** Starts to load the groups of all partitions that this node leads. */
@@ -82,7 +96,7 @@ export class Groups implements GroupCoordinator {
       content: "groups",
       log,
       loadBufferBytes: settings.offsetsLoadBufferBytes,
-      create: () => new GroupShard(settings, (group) => this.#rebalanced(group)),
+      create: () => new GroupShard(settings, (group) => this.#rebalanced(group), (fenced) => this.#onSharesFenced(fenced)),
       // After loading, remove the committed offsets of deleted topics. Offsets are committed only for existing topics, so a topic that is
       // not in the metadata was deleted.
       opened: (host) => host.submit({ kind: "existingTopics", topics: controller.image.topics }),
@@ -191,6 +205,27 @@ export class Groups implements GroupCoordinator {
     );
   }
 
+  shareHeartbeat(request: Parameters<GroupCoordinator["shareHeartbeat"]>[0], deadline: Deadline): Awaitable<ConsumerHeartbeatReply> {
+    return this.#request(
+      request.groupId,
+      (requestId) => ({ ...request, kind: "shareHeartbeat", requestId, clusterTopics: this.#topics }),
+      heartbeatRefused,
+      "COORDINATOR_NOT_AVAILABLE",
+      deadline,
+    );
+  }
+
+  changeSharePositions(groupId: string, change: PositionChange, deadline: Deadline): Awaitable<SharePositionsReply> {
+    const errorReply = (error: KafkaErrorName): SharePositionsReply => ({ error, message: null });
+    return this.#request(
+      groupId,
+      (requestId) => ({ ...change, kind: "sharePositions", requestId, groupId }),
+      errorReply,
+      UNKNOWN_OUTCOME,
+      deadline,
+    );
+  }
+
   commit(request: Parameters<GroupCoordinator["commit"]>[0], deadline: Deadline): Awaitable<CommitReply> {
     this.#deletions.flush(request.groupId, request.topics);
     const errorReply = (error: KafkaErrorName): CommitReply => ({ error, topics: [] });
@@ -279,6 +314,18 @@ export class Groups implements GroupCoordinator {
     return { error: "NONE", group: host.shard.groups.describeConsumerGroup(groupId) };
   }
 
+  describeShareGroup(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedShareGroup | null } {
+    const host = this.#shards.host(groupId);
+    if (typeof host === "string") return { error: host, group: null };
+    return { error: "NONE", group: host.shard.groups.describeShareGroup(groupId, this.#topics) };
+  }
+
+  shareProgress(groupId: string): { readonly error: KafkaErrorName; readonly progress: ShareProgress | null } {
+    const host = this.#shards.host(groupId);
+    if (typeof host === "string") return { error: host, progress: null };
+    return { error: "NONE", progress: host.shard.groups.shareProgress(groupId) };
+  }
+
   refuseFetch(groupId: string, memberId: string | null, memberEpoch: number): KafkaErrorName {
     const host = this.#shards.host(groupId);
     return typeof host === "string" ? host : host.shard.groups.refuseFetch(groupId, memberId, memberEpoch);
@@ -301,6 +348,10 @@ export class Groups implements GroupCoordinator {
   onRebalanced(listener: (group: RebalancedGroup) => void): { cancel(): void } {
     this.#rebalancedListeners = [...this.#rebalancedListeners, listener];
     return { cancel: () => void (this.#rebalancedListeners = this.#rebalancedListeners.filter((other) => other !== listener)) };
+  }
+
+  onSharesFenced(listener: (fenced: readonly FencedWriter[]) => void): void {
+    this.#onSharesFenced = listener;
   }
 
   #rebalanced(group: RebalancedGroup): void {

@@ -5,6 +5,7 @@ export { coordinatorSettings } from "./settings.ts";
 export type {
   CommandInput,
   CoordinatorSettings,
+  FencedWriter,
   FetchedOffset,
   FetchedOffsets,
   GroupCoordinator,

@@ -1,6 +1,6 @@
 /** The coordinator's settings, read from the node's settings. */
 import { toNumberOrInfinity } from "../protocol/mod.ts";
-import { type BrokerSettings, limitedValue } from "../config/mod.ts";
+import { type BrokerSettings, limitedValue, resolveShareGroupConfig } from "../config/mod.ts";
 import { type ConsumerGroupSettings, isAssignorName } from "../state/groups/mod.ts";
 import type { InternalTopicSettings } from "./internal_topic.ts";
 import type { CoordinatorSettings } from "./types.ts";
@@ -45,6 +45,7 @@ export function coordinatorSettings(
       const overrides = overridesOf(groupId);
       return overrides.size === 0 ? consumerGroups : overridden(consumerGroups, settings, overrides);
     },
+    shareGroup: (groupId) => resolveShareGroupConfig(overridesOf(groupId), settings),
     get minSessionTimeoutMs() {
       return settings.groupMinSessionTimeoutMs;
     },

@@ -1,7 +1,7 @@
 /** The interface of the group coordinator. Source: KIP-62 and its successors. */
 import type { Deadline } from "../io/deadline.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
-import type { NodeId } from "../protocol/ids.ts";
+import type { NodeId, Uuid } from "../protocol/ids.ts";
 import type { TransactionMarker } from "../protocol/records/mod.ts";
 import type {
   CommitCommand,
@@ -15,6 +15,7 @@ import type {
   DeleteOffsetsReply,
   DescribedConsumerGroup,
   DescribedGroup,
+  DescribedShareGroup,
   GroupSettings,
   GroupStateName,
   HeartbeatCommand,
@@ -24,6 +25,10 @@ import type {
   LeaveCommand,
   LeaveReply,
   ListedGroup,
+  PositionChange,
+  ShareHeartbeatCommand,
+  SharePositionsReply,
+  ShareProgress,
   SyncCommand,
   SyncReply,
 } from "../state/groups/mod.ts";
@@ -77,6 +82,13 @@ export interface RebalancedGroup {
   readonly members: readonly string[];
 }
 
+/** A partition's leader that may no longer write the position of a share group, because that was reset or deleted. */
+export interface FencedWriter {
+  readonly topicId: Uuid;
+  readonly partition: number;
+  readonly writer: Uuid;
+}
+
 /** Current state of the group coordinator, for metrics. */
 export interface GroupStats {
   /** Partitions of `__consumer_offsets` led by this node that are still loading. */
@@ -115,6 +127,10 @@ export interface GroupCoordinator {
     deadline: Deadline,
     maySee?: MaySee,
   ): Awaitable<ConsumerHeartbeatReply>;
+  /** Handles a ShareGroupHeartbeat request (KIP-932). */
+  shareHeartbeat(request: CommandInput<ShareHeartbeatCommand>, deadline: Deadline): Awaitable<ConsumerHeartbeatReply>;
+  /** Changes the positions of a share group, and waits until that is durable. After REQUEST_TIMED_OUT, the outcome is unknown. */
+  changeSharePositions(groupId: string, change: PositionChange, deadline: Deadline): Awaitable<SharePositionsReply>;
   /**
    * Commits offsets and waits until they are durable. A client outside the group (generation -1) can commit only while the group is empty.
    */
@@ -147,6 +163,10 @@ export interface GroupCoordinator {
   describe(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedGroup | null };
   /** Describes a consumer group (KIP-848). If there is none with this id, returns `group: null` and error NONE. */
   describeConsumerGroup(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedConsumerGroup | null };
+  /** Describes a share group. If there is none with this id, returns `group: null` and error NONE. */
+  describeShareGroup(groupId: string): { readonly error: KafkaErrorName; readonly group: DescribedShareGroup | null };
+  /** Returns the positions of a share group. If there is none with this id, returns `progress: null` and error NONE. */
+  shareProgress(groupId: string): { readonly error: KafkaErrorName; readonly progress: ShareProgress | null };
   /**
    * Validates the member id and epoch of an OffsetFetch request. Returns an error if either is outdated. Classic groups always pass.
    * @param memberId null if the client is not a member.
@@ -155,6 +175,8 @@ export interface GroupCoordinator {
   stats(): GroupStats;
   /** Calls `listener` when the end of a rebalance is durable. */
   onRebalanced(listener: (group: RebalancedGroup) => void): { cancel(): void };
+  /** Sets the listener that is called when the reset or deletion of positions is durable, before the administrator gets the reply. */
+  onSharesFenced(listener: (fenced: readonly FencedWriter[]) => void): void;
 }
 
 /** Returns whether the client may see a topic. A request that resolves the regular expressions of a group uses only such topics. */

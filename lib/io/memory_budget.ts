@@ -23,6 +23,8 @@ const SHARES = {
   timestampSearches: { fraction: 3 / 64, bytesMax: 384 * MIB },
   /** Registered schemas, and the caches of parsed ones. */
   registry: { fraction: 1 / 16, bytesMax: 256 * MIB },
+  /** Unfinished records of share groups. Their sessions may use a quarter of this again. */
+  shareGroups: { fraction: 1 / 32, bytesMax: 256 * MIB },
 } as const;
 
 export type MemoryUse = keyof typeof SHARES;

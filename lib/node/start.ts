@@ -36,6 +36,8 @@ import {
   Readiness,
   remoteMarkers,
   type Services,
+  Shares,
+  ShareSessions,
   StoppedBrokers,
   Traffic,
   TransactionPartitions,
@@ -233,7 +235,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const core = { storage, links, controller, replicas };
     const coordinators = startCoordinators(context, core);
     const broker = createBroker(context, core, coordinators, http);
-    const { services, forwarding, history } = broker;
+    const { services, shares, forwarding, history } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
     if (options.checksCleanup) await checkCleanupDefaults(context, core, services, facts);
@@ -247,6 +249,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
       groups,
       transactions,
       services,
+      shares,
       forwarding,
       membership,
       server,
@@ -502,6 +505,13 @@ function createBroker(
     partitions: replicas,
     storage,
     ...coordinators,
+    get shares() {
+      return shares;
+    },
+    shareSessions: new ShareSessions(
+      { sessionsMax: settings.groupShareMaxShareSessions, bytesMax: context.memory.shareOf("shareGroups") / 4 },
+      ({ groupId, memberId, used }) => shares.releaseAll(groupId, memberId, [...used.values()]),
+    ),
     transactionPartitions: new TransactionPartitions(nodeId, controller, coordinators.transactions, coordinators.nodeRequests),
     fetchSessions: new FetchSessions(io.clock, io.random("fetch-session"), fetchSessionLimits(settings, context.memory.limitBytes)),
     memory: context.memory,
@@ -516,15 +526,17 @@ function createBroker(
     schemaParser: new SchemaParser(io, context.memory.shareOf("registry")),
     execute: (...request) => execute(...request),
   };
+  const shares: Shares = new Shares(services);
+  context.attempt.onFailure(() => shares.close());
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
   const history = new History(services);
   const served = [...HANDLERS, ...OWN_HANDLERS, adminRequestHandler(http)];
   const handlers = guarded(
-    forwarding?.wrap([...served, forwardedHttpHandler(history, context.logs ?? null)]) ?? served,
+    forwarding?.wrap([...served, ...shares.handlers, forwardedHttpHandler(history, context.logs ?? null)]) ?? served,
     services.authorizer,
   );
   const execute = inProcess(services, handlers);
-  return { services, forwarding, handlers, history };
+  return { services, shares, forwarding, handlers, history };
 }
 
 /** Creates the server for Kafka's protocol. It executes forwarded requests at once, but does not listen for clients yet. */

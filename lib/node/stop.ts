@@ -1,6 +1,6 @@
 /** Stops a node. Other nodes take over its partitions first, so that producers hardly notice. */
 import type { AdminNode, History } from "../admin/mod.ts";
-import type { Forwarding, KafkaServer, Readiness } from "../broker/mod.ts";
+import type { Forwarding, KafkaServer, Readiness, Shares } from "../broker/mod.ts";
 import type { Listener } from "../config/mod.ts";
 import type { Balancer, Membership, NodeController } from "../controller/mod.ts";
 import type { Groups, Transactions } from "../coordinator/mod.ts";
@@ -37,6 +37,7 @@ export interface NodeParts {
   readonly history: History;
   readonly balancer: Balancer;
   readonly readiness: Readiness;
+  readonly shares: Shares;
   readonly tls: NodeTls;
 }
 
@@ -76,6 +77,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   links?.stalls.close();
   const steps = [
     () => drain(parts, deadline),
+    () => parts.shares.close(),
     () => admin?.close(),
     () => parts.registry?.close(),
     () => parts.tls.close(),
@@ -105,6 +107,7 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   // HTTP requests come first, because they need this node's partitions and coordinators. If the leader changed during an HTTP produce
   // request, its outcome would be unknown.
   const drainHttp = (until: Deadline) => Promise.all([admin?.drain(until), registry?.drain(until)]);
+  parts.shares.release();
   await drainHttp(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_SHARE));
   links?.raft.reportProgress();
   if (links !== null) await drainPartitions(links, narrow(deadline, "stop.copy", clock.mono(), (deadline.at - clock.mono()) * COPY_SHARE));

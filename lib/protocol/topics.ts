@@ -39,3 +39,13 @@ export function effectiveMinInSync(
   const missing = neverInSync?.filter((id) => replicas.includes(id) && !adding?.includes(id)).length ?? 0;
   return Math.min(configured ?? defaultMinInSync(original), Math.max(1, original - missing));
 }
+
+/** Names of the headers that say where a dead letter comes from. Their values are text (KIP-1191). */
+export const DEAD_LETTER_HEADERS = {
+  topic: "__dlq.errors.topic",
+  partition: "__dlq.errors.partition",
+  offset: "__dlq.errors.offset",
+  group: "__dlq.errors.group",
+  deliveryCount: "__dlq.errors.delivery.count",
+  message: "__dlq.errors.message",
+} as const;

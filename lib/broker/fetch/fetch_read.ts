@@ -10,6 +10,7 @@ import type { EpochEnd } from "../../storage/types.ts";
 import { forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
 import { type Caller, NODE_CALLER } from "../call.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
+import { GRANT_BYTES_MIN } from "./fetch_budget.ts";
 import type { FetchOutcome, FetchTarget } from "./fetch_session.ts";
 import { type Leadership, leadershipOf } from "../operations/leadership.ts";
 import type { Services } from "../services.ts";
@@ -17,6 +18,8 @@ import type { Services } from "../services.ts";
 /** Maximum number of concurrent reads of one fetch. More reads would occupy the I/O threads that other requests need. */
 const CONCURRENT_READS_MAX = 4;
 const READ_COMMITTED = 1;
+/** Many topics allow far larger batches than they have. Reserving that much would let only one fetch read at a time. */
+const BATCH_RESERVATION_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface FetchCandidate {
   readonly target: FetchTarget;
@@ -93,6 +96,11 @@ function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reade
 export function wantedBytes({ target, partition }: FetchCandidate, reader: Reader): number {
   if (target.maxBytes === WITHOUT_RECORDS || partition.availableBytes(target.fetchOffset, reader) === 0) return 0;
   return Math.max(1, Math.min(target.maxBytes, partition.sizeBytes));
+}
+
+/** Estimates the size of a batch that is read whole, however little memory the fetch has got. */
+export function firstBatchBytes({ settings, sizeBytes }: Partition): number {
+  return Math.min(sizeBytes, BATCH_RESERVATION_BYTES_MAX, Math.max(GRANT_BYTES_MIN, settings.batch.maxMessageBytes));
 }
 
 export const readerOf = ({ isolationLevel }: FetchRequest): Reader => isolationLevel === READ_COMMITTED ? "committed" : "consumer";

@@ -30,7 +30,11 @@ export class NodeRequests {
       .filter(({ minVersion, maxVersion }) => minVersion <= maxVersion);
   }
 
-  /** Sends a request and waits for the response. @throws {IoFailed} if the node cannot be reached. @throws {DeadlineExceeded} */
+  /**
+   * Sends a request and waits for the response.
+   * @param client for whom the request waits or returns records. Its interruption ends the wait on the other node.
+   * @throws {IoFailed} if the node cannot be reached. @throws {DeadlineExceeded}
+   */
   async send<Request, Response>(
     node: NodeId,
     api: Api<Request, Response>,
@@ -38,21 +42,28 @@ export class NodeRequests {
     request: Request,
     deadline: Deadline,
     { principal, remote }: Caller = NODE_CALLER,
+    client?: Pick<ForwardedBy, "holdUntilSent"> & { whenInterrupted(fire: () => void): { cancel(): void } },
   ): Promise<Response> {
     if (!this.#outgoing.canReach(node)) throw new IoFailed(`send ${api.name} to`, `node ${node}`, "ENOTCONN");
     const { promise: problem, reject } = Promise.withResolvers<never>();
+    let isAwaited = true;
     const context: ForwardedBy = {
       apiVersion,
       clientId: null,
       connection: { id: OWN_CONNECTION_ID, listener: "", onlyBroker: null, principal, remote },
       deadline,
       services: this.#services,
-      // This node decodes the response at once, so the memory of the response is not needed longer.
-      holdUntilSent: (bufferRef) => bufferRef.release(),
+      holdUntilSent: (bufferRef) => client !== undefined && isAwaited ? client.holdUntilSent(bufferRef) : bufferRef.release(),
       closeConnection: (why) => reject(new Error(`Node ${node} cannot execute ${api.name}: ${why}`)),
     };
     // `Api` can only encode responses. Sending a request needs a type that can also encode requests.
-    const { response } = this.#outgoing.send(node, api as unknown as AnyApi, request, context);
-    return await this.#services.io.deadlines.guard(deadline, `node ${node}`, Promise.race([response, problem])) as Response;
+    const { response, proceed } = this.#outgoing.send(node, api as unknown as AnyApi, request, context);
+    const interruption = client?.whenInterrupted(proceed);
+    try {
+      return await this.#services.io.deadlines.guard(deadline, `node ${node}`, Promise.race([response, problem])) as Response;
+    } finally {
+      isAwaited = false;
+      interruption?.cancel();
+    }
   }
 }

@@ -5,6 +5,7 @@
 import {
   AddOffsetsToTxn,
   AddPartitionsToTxn,
+  AlterShareGroupOffsets,
   type AnyApi,
   ConsumerGroupDescribe,
   ConsumerGroupHeartbeat,
@@ -14,6 +15,7 @@ import {
   DescribeConfigs,
   DescribeGroups,
   DescribeProducers,
+  DescribeShareGroupOffsets,
   DescribeTransactions,
   EndTxn,
   Fetch,
@@ -32,6 +34,7 @@ import {
   OffsetForLeaderEpoch,
   Produce,
   ShareGroupDescribe,
+  ShareGroupHeartbeat,
   StreamsGroupDescribe,
   SyncGroup,
   TxnOffsetCommit,
@@ -94,9 +97,12 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
   [OffsetForLeaderEpoch, byPartition({ request: ["topics", "partitions", "partition"], response: ["topics", "partitions"] })],
   [DeleteRecords, byPartition({ request: ["topics", "partitions", "partitionIndex"], response: ["topics", "partitions"] })],
   [DescribeProducers, byPartition({ request: ["topics", "partitionIndexes", null], response: ["topics", "partitions"] })],
-  ...[ConsumerGroupHeartbeat, JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetDelete, DeleteShareGroupOffsets].map((api) =>
+  ...[ConsumerGroupHeartbeat, JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetDelete].map((api) =>
     [api, byGroup()] as const
   ),
+  // ShareFetch and ShareAcknowledge run on the node of the client, which has their session and asks the leaders itself.
+  ...[ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets].map((api) => [api, byGroup()] as const),
+  [DescribeShareGroupOffsets, byGroup("groups", "groups")],
   [OffsetFetch, byGroup("groups", "groups")],
   [DescribeGroups, byGroup("groups", "groups")],
   ...[ConsumerGroupDescribe, ShareGroupDescribe, StreamsGroupDescribe].map((api) => [api, byGroup("groupIds", "groups")] as const),

@@ -15,6 +15,7 @@ import type { DescribedConsumerGroup } from "../../state/groups/mod.ts";
 import type { MetadataImage } from "../../state/mod.ts";
 import { authorizedOperations } from "../security/access/authorized_operations.ts";
 import { fewRepeats } from "../duplicates.ts";
+import { missingGroup } from "../operations/missing_group.ts";
 import { denial, perItem, topicDenial } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
@@ -45,11 +46,10 @@ export const consumerGroupDescribe = handler<ConsumerGroupDescribeRequest, Consu
 function describe(groupId: string, context: RequestContext): GroupRow {
   const { services } = context;
   if (groupId === "") return errorRow(groupId, "INVALID_GROUP_ID", "The group id is empty");
-  const { error, group } = services.groups.describeConsumerGroup(groupId);
-  if (error !== "NONE") return errorRow(groupId, error, `Group ${groupId} cannot be read now.`);
+  const { group } = services.groups.describeConsumerGroup(groupId);
   if (group === null) {
-    const isClassic = services.groups.describe(groupId).group !== null;
-    return errorRow(groupId, "GROUP_ID_NOT_FOUND", `Group ${groupId} ${isClassic ? "is not a consumer group" : "not found"}.`);
+    const missing = missingGroup(services, groupId, "consumer");
+    return errorRow(groupId, missing.error, missing.message);
   }
   const members = group.members.map((member) => memberRow(member, services.controller.image));
   const assigned = members.flatMap((member) => [...member.assignment.topicPartitions, ...member.targetAssignment.topicPartitions]);

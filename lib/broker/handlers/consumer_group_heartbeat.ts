@@ -14,7 +14,7 @@ import {
 } from "../../protocol/mod.ts";
 import { featureLevel } from "../../state/mod.ts";
 import { ASSIGNOR_NAMES, type ConsumerHeartbeatReply, isAssignorName, LEAVE, LEAVE_TEMPORARILY } from "../../state/groups/mod.ts";
-import { both, maySee, onGroup, topicDenial, whole } from "../security/access/rules.ts";
+import { asSubscriber, maySee } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 
 /** First version of this API in which the client generates its own member id (KIP-1082). */
@@ -22,12 +22,7 @@ const CLIENT_MEMBER_ID_SINCE = 1;
 
 export const consumerGroupHeartbeat = handler<ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse>({
   api: ConsumerGroupHeartbeat,
-  access: both(
-    onGroup("read"),
-    whole(({ subscribedTopicNames }, context) =>
-      subscribedTopicNames?.some((name) => topicDenial(context, "describe", name) !== null) ? "TOPIC_AUTHORIZATION_FAILED" : null
-    ),
-  ),
+  access: asSubscriber(),
 
   handle(request, { services, deadline, apiVersion, clientId, connection }) {
     if (featureLevel(services.controller.image, "group.version") < 1) {

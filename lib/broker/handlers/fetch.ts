@@ -30,6 +30,7 @@ import {
   type FetchCandidate,
   type FetchResult,
   type FetchRow,
+  firstBatchBytes,
   hasMore,
   readerOf,
   readRecords,
@@ -40,7 +41,6 @@ import {
 import type { FetchTarget, SessionRequest } from "../fetch/fetch_session.ts";
 import { allowingFollowers, RackReads } from "../fetch/rack_reads.ts";
 import { checkedByHandler, topicDenial } from "../security/access/rules.ts";
-import { GRANT_BYTES_MIN } from "../fetch/fetch_budget.ts";
 import { ELEMENT_BYTES, handler, type RequestContext } from "../handler.ts";
 import { confirmLeadership } from "../operations/leadership.ts";
 import { currentLeader, leaderEndpoints, type LeaderHint, NO_LEADER } from "../metadata/leader_hints.ts";
@@ -50,8 +50,6 @@ import type { Services } from "../services.ts";
 const READ_MS = 30_000;
 /** Upper limit for `max_wait_ms`. Without it, a client could make a fetch wait for 24 days. */
 const WAIT_MS_MAX = 10 * 60_000;
-/** Many topics allow far larger batches than they have. Reserving that much would let only one fetch read at a time. */
-const BATCH_RESERVATION_BYTES_MAX = 8 * 1024 * 1024;
 /** A longer request reads each partition only once. A reader of one topic could otherwise cause any number of reads. */
 const REPEATED_TARGETS_MAX = 1_000;
 /** The replica id of tools that compare replicas. */
@@ -250,11 +248,6 @@ async function read(
   const result = await readRecords(candidates, reader, granted, context.deadline);
   result.bufferRefs.push(fetchBudget.settle(Math.max(granted, batchBytes), result.byteLength, context.connection));
   return result;
-}
-
-/** Estimates the size of a batch that is read whole, however little memory the fetch has got. */
-function firstBatchBytes({ settings, sizeBytes }: FetchCandidate["partition"]): number {
-  return Math.min(sizeBytes, BATCH_RESERVATION_BYTES_MAX, Math.max(GRANT_BYTES_MIN, settings.batch.maxMessageBytes));
 }
 
 function response(error: KafkaErrorName | null, sessionId: number, rows: readonly FetchRow[], context: RequestContext): FetchResponse {

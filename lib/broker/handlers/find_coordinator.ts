@@ -3,7 +3,7 @@
  * - Several keys per request since v4. Creates `__consumer_offsets` or `__transaction_state` if it does not exist, and waits until it is
  *   usable.
  * - Returns the address for the listener that the client is connected to.
- * Not supported: share groups (key type 2). The error is INVALID_REQUEST.
+ * Not supported: Kafka's share coordinator (key type 2), which only its brokers use. The error is INVALID_REQUEST.
  */
 import {
   errorCode,

@@ -5,6 +5,7 @@ import { addOffsetsToTxn } from "./add_offsets_to_txn.ts";
 import { addPartitionsToTxn } from "./add_partitions_to_txn.ts";
 import { alterConfigs } from "./alter_configs.ts";
 import { alterReplicaLogDirs } from "./alter_replica_log_dirs.ts";
+import { alterShareGroupOffsets } from "./alter_share_group_offsets.ts";
 import { apiVersions } from "./api_versions.ts";
 import { clientQuotas } from "./client_quotas.ts";
 import { consumerGroupDescribe } from "./consumer_group_describe.ts";
@@ -14,6 +15,7 @@ import { createTopics } from "./create_topics.ts";
 import { delegationTokens } from "./delegation_tokens.ts";
 import { deleteGroups } from "./delete_groups.ts";
 import { deleteRecords } from "./delete_records.ts";
+import { deleteShareGroupOffsets } from "./delete_share_group_offsets.ts";
 import { deleteTopics } from "./delete_topics.ts";
 import { describeCluster } from "./describe_cluster.ts";
 import { describeConfigs } from "./describe_configs.ts";
@@ -21,6 +23,7 @@ import { describeGroups } from "./describe_groups.ts";
 import { describeLogDirs } from "./describe_log_dirs.ts";
 import { describeProducers } from "./describe_producers.ts";
 import { describeQuorum } from "./describe_quorum.ts";
+import { describeShareGroupOffsets } from "./describe_share_group_offsets.ts";
 import { describeTopicPartitions } from "./describe_topic_partitions.ts";
 import { electLeaders } from "./elect_leaders.ts";
 import { endTxn } from "./end_txn.ts";
@@ -35,7 +38,6 @@ import { listConfigResources } from "./list_config_resources.ts";
 import { listGroups } from "./list_groups.ts";
 import { listOffsets } from "./list_offsets.ts";
 import { metadata } from "./metadata.ts";
-import { newerGroups } from "./newer_groups.ts";
 import { offsetCommit } from "./offset_commit.ts";
 import { offsetDelete } from "./offset_delete.ts";
 import { offsetFetch } from "./offset_fetch.ts";
@@ -46,6 +48,11 @@ import { raftVoters } from "./raft_voters.ts";
 import { saslAuthenticate } from "./sasl_authenticate.ts";
 import { saslHandshake } from "./sasl_handshake.ts";
 import { scramCredentials } from "./scram_credentials.ts";
+import { shareAcknowledge } from "./share_acknowledge.ts";
+import { shareFetch } from "./share_fetch.ts";
+import { shareGroupDescribe } from "./share_group_describe.ts";
+import { shareGroupHeartbeat } from "./share_group_heartbeat.ts";
+import { streamsGroupDescribe } from "./streams_group_describe.ts";
 import { syncGroup } from "./sync_group.ts";
 import { transactions } from "./transactions.ts";
 import { txnOffsetCommit } from "./txn_offset_commit.ts";
@@ -59,6 +66,7 @@ export const HANDLERS: readonly AnyHandler[] = [
   addPartitionsToTxn,
   alterConfigs,
   alterReplicaLogDirs,
+  alterShareGroupOffsets,
   apiVersions(() => HANDLERS),
   ...clientQuotas,
   consumerGroupDescribe,
@@ -68,6 +76,7 @@ export const HANDLERS: readonly AnyHandler[] = [
   ...delegationTokens,
   deleteGroups,
   deleteRecords,
+  deleteShareGroupOffsets,
   deleteTopics,
   describeCluster,
   describeConfigs,
@@ -75,6 +84,7 @@ export const HANDLERS: readonly AnyHandler[] = [
   describeLogDirs,
   describeProducers,
   describeQuorum,
+  describeShareGroupOffsets,
   describeTopicPartitions,
   electLeaders,
   endTxn,
@@ -89,7 +99,6 @@ export const HANDLERS: readonly AnyHandler[] = [
   listGroups,
   listOffsets,
   metadata,
-  ...newerGroups,
   offsetCommit,
   offsetDelete,
   offsetFetch,
@@ -100,6 +109,11 @@ export const HANDLERS: readonly AnyHandler[] = [
   saslAuthenticate,
   saslHandshake,
   ...scramCredentials,
+  shareAcknowledge,
+  shareFetch,
+  shareGroupDescribe,
+  shareGroupHeartbeat,
+  streamsGroupDescribe,
   syncGroup,
   ...transactions,
   txnOffsetCommit,

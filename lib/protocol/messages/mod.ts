@@ -136,6 +136,7 @@ export * from "./share_acknowledge.ts";
 export * from "./share_fetch.ts";
 export * from "./share_group_describe.ts";
 export * from "./share_group_heartbeat.ts";
+export * from "./share_group_records.ts";
 export * from "./streams_group_describe.ts";
 export * from "./sync_group.ts";
 export * from "./transaction_state.ts";

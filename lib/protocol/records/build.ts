@@ -2,6 +2,7 @@
 import { addInt64, type Int64, maxInt64 } from "../int64.ts";
 import {
   attributesOf,
+  baseOffsetOf,
   BATCH_HEADER_BYTES,
   type BatchHeader,
   compressionOf,
@@ -17,6 +18,7 @@ import {
 import { compress, decompress } from "./compression/mod.ts";
 import { CorruptRecords } from "./errors.ts";
 import { encodeRecords, forEachRecord, type NewRecord, readHeaders, type RecordHeader } from "./record.ts";
+import { type Cursor, readVarint, readVarlong } from "./varint.ts";
 
 export interface NewBatch {
   /** Must contain at least one record. */
@@ -98,6 +100,31 @@ export function decodeBatch(bytes: Uint8Array, at: number, maxOutputBytes: numbe
     });
   });
   return records;
+}
+
+/**
+ * Returns a copy of an uncompressed batch with only the records from offset `first` to `last`. As after compaction, it keeps its range.
+ * @throws {CorruptRecords}
+ */
+export function withRecordsBetween(batch: Uint8Array, first: number, last: number): Uint8Array {
+  const baseOffset = baseOffsetOf(batch);
+  const cursor: Cursor = { bytes: batch, at: BATCH_HEADER_BYTES, end: batch.length };
+  let [start, end, count] = [cursor.at, cursor.at, 0];
+  while (end < batch.length) {
+    const length = readVarint(cursor);
+    const next = cursor.at++ + length;
+    readVarlong(cursor); // timestamp
+    const offset = baseOffset + readVarint(cursor);
+    if (next < cursor.at || next > batch.length) throw new CorruptRecords(`Cannot read a record: it has the length ${length}`);
+    if (offset > last) break;
+    cursor.at = end = next;
+    if (offset < first) start = next;
+    else count++;
+  }
+  const bytes = new Uint8Array(BATCH_HEADER_BYTES + end - start);
+  bytes.set(batch.subarray(0, BATCH_HEADER_BYTES));
+  writeInt32(bytes, 57, count);
+  return sealed(bytes, batch.subarray(start, end));
 }
 
 /** Returns a copy of the batch with another compression type. `payload` contains its decompressed records. */

@@ -11,6 +11,8 @@ import type { ClassicGroup } from "./group.ts";
 import { offsetTombstone } from "./offset_table.ts";
 import { removePendingMember } from "./rebalance.ts";
 import { appendGroup } from "./save.ts";
+import { ShareGroup } from "./share/group.ts";
+import { cleanUpShareGroups, deleteSharedTopics, deleteShareGroup } from "./share/lifecycle.ts";
 import type { StepContext } from "./state.ts";
 import type {
   CommitCommand,
@@ -25,6 +27,7 @@ import type {
 } from "./types.ts";
 
 export function commit(context: StepContext, command: CommitCommand): void {
+  if (context.state.shareGroups.has(command.groupId)) return context.reply(command.requestId, { error: "GROUP_ID_NOT_FOUND", topics: [] });
   const group = context.state.groups.get(command.groupId);
   const consumerGroup = context.state.consumerGroups.get(command.groupId);
   const refusal = consumerGroup === undefined ? refuseCommit(group, command) : refuseConsumerCommit(consumerGroup, command);
@@ -104,7 +107,7 @@ export function deleteGroups(context: StepContext, command: DeleteGroupsCommand)
     return afterPendingAppends(context, (later) => deleteGroups(later, command));
   }
   const rows = command.groupIds.map((groupId) => {
-    const group = groupOf(context, groupId);
+    const group = groupOf(context, groupId) ?? context.state.shareGroups.get(groupId);
     const error: KafkaErrorName = group === undefined ? "GROUP_ID_NOT_FOUND" : group.state === "Empty" ? "NONE" : "NON_EMPTY_GROUP";
     if (group !== undefined && error === "NONE") deleteGroup(context, group, context.state.offsets.tombstones(groupId));
     return { groupId, error };
@@ -124,7 +127,8 @@ function afterPendingAppends(context: StepContext, next: (later: StepContext) =>
  * Deletes a group and its offsets. The group rejects new members while the tombstones are written. If the write fails, the group becomes an
  * empty group again.
  */
-function deleteGroup(context: StepContext, group: ClassicGroup | ConsumerGroup, offsets: readonly GroupRecord[]): void {
+function deleteGroup(context: StepContext, group: ClassicGroup | ConsumerGroup | ShareGroup, offsets: readonly GroupRecord[]): void {
+  if (group instanceof ShareGroup) return deleteShareGroup(context, group);
   if (group instanceof ConsumerGroup) return deleteConsumerGroup(context, group, offsets);
   const { stateTimestampMs } = group;
   for (const memberId of [...group.pendingJoin.keys()]) removePendingMember(context, group, memberId);
@@ -140,6 +144,8 @@ function deleteGroup(context: StepContext, group: ClassicGroup | ConsumerGroup, 
 export function deleteTopicOffsets(context: StepContext, topics: readonly { readonly topic: string; readonly topicId: Uuid }[]): void {
   const records = topics.flatMap(({ topic, topicId }) => context.state.offsets.topicTombstones(topic, topicId));
   if (records.length > 0) context.append(records, () => {});
+  const deleted = new Set(topics.map(({ topicId }) => topicId));
+  deleteSharedTopics(context, (topicId) => deleted.has(topicId));
 }
 
 /**
@@ -149,11 +155,15 @@ export function deleteTopicOffsets(context: StepContext, topics: readonly { read
 export function deleteObsoleteOffsets(context: StepContext, topics: ReadonlyMap<string, { readonly topicId: Uuid }>): void {
   const records = context.state.offsets.obsoleteTombstones(topics);
   if (records.length > 0) context.append(records, () => {});
+  if (context.state.shareGroups.size === 0) return;
+  const existing = new Set(Array.from(topics.values(), ({ topicId }) => topicId));
+  deleteSharedTopics(context, (topicId) => !existing.has(topicId));
 }
 
 /** Deletes expired offsets, and groups that have neither members nor offsets (KIP-211). */
 export function cleanUp(context: StepContext): void {
   const { groups, consumerGroups, offsets } = context.state;
+  cleanUpShareGroups(context);
   for (const group of [...groups.values(), ...consumerGroups.values()]) {
     if (group.state === "Dead") continue;
     const tombstones: GroupRecord[] = [];

@@ -11,13 +11,18 @@ import { refuseConsumerFetch } from "./consumer/commits.ts";
 import { consumerHeartbeat } from "./consumer/heartbeat.ts";
 import { loadedConsumerGroups, replayConsumerRecord } from "./consumer/loading.ts";
 import { describeConsumerGroup } from "./consumer/reads.ts";
-import type { DescribedConsumerGroup } from "./consumer/types.ts";
+import type { DescribedConsumerGroup, Topics } from "./consumer/types.ts";
 import { ClassicGroup } from "./group.ts";
 import { join } from "./join.ts";
 import type { TopicOffsets } from "./offset_table.ts";
 import { prepareRebalance } from "./rebalance.ts";
 import { expired, heartbeat, leave, sync } from "./session.ts";
-import { type AppendCallback, emptyState, type GroupsState, StepContext } from "./state.ts";
+import { shareHeartbeat } from "./share/heartbeat.ts";
+import { loadedShareGroups, replayShareRecord } from "./share/lifecycle.ts";
+import { changePositions } from "./share/positions.ts";
+import { isShareRecord } from "./share/record_codec.ts";
+import type { DescribedShareGroup, ShareProgress } from "./share/types.ts";
+import { type AppendCallback, emptyState, type GroupsState, joinRefused, StepContext } from "./state.ts";
 import type {
   Command,
   CommittedOffset,
@@ -52,6 +57,10 @@ export class GroupsMachine {
     const consumerGroup = "groupId" in command ? this.#state.consumerGroups.get(command.groupId) : undefined;
     switch (command.kind) {
       case "join":
+        if (this.#state.shareGroups.has(command.groupId)) {
+          context.reply(command.requestId, joinRefused("INCONSISTENT_GROUP_PROTOCOL", command.memberId));
+          break;
+        }
         // Members of the classic protocol choose the protocol and the assignor of a group that has no members.
         if (consumerGroup === undefined || consumerGroup.state === "Empty") join(context, command);
         else joinWithClassic(context, consumerGroup, command);
@@ -91,6 +100,12 @@ export class GroupsMachine {
         break;
       case "consumerHeartbeat":
         consumerHeartbeat(context, command);
+        break;
+      case "shareHeartbeat":
+        shareHeartbeat(context, command);
+        break;
+      case "sharePositions":
+        changePositions(context, command);
         break;
     }
     return this.#effects(context);
@@ -133,6 +148,7 @@ export class GroupsMachine {
       this.#state.offsets.pending(record);
       this.#addUndecided(producerId, record);
     } else if (record.kind === "offset") this.#applyOffset(record, false, record.value?.commitTimestampMs ?? -1);
+    else if (isShareRecord(record)) replayShareRecord(this.#state, record);
     else if (record.kind !== "group") replayConsumerRecord(this.#state, record);
     else if (record.value === null) this.#state.groups.delete(record.groupId);
     else {
@@ -155,13 +171,14 @@ export class GroupsMachine {
       if (mustRebalance) prepareRebalance(context, group);
     }
     loadedConsumerGroups(context);
+    loadedShareGroups(context);
     return this.#effects(context);
   }
 
   // ── reads of the durable state ───────────────────────────────────────────────────────────────────────────────
 
   get groupCount(): number {
-    return this.#state.groups.size + this.#state.consumerGroups.size;
+    return this.#state.groups.size + this.#state.consumerGroups.size + this.#state.shareGroups.size;
   }
 
   get offsetCount(): number {
@@ -176,7 +193,21 @@ export class GroupsMachine {
     const consumer = Array.from(this.#state.consumerGroups.values(), (group): ListedGroup => {
       return { groupId: group.groupId, protocolType: "consumer", state: shownState(group), type: "consumer" };
     });
-    return [...classic, ...consumer];
+    const share = [...this.#state.shareGroups.values()].filter(({ isDurable }) => isDurable)
+      .map(({ groupId, state }): ListedGroup => ({ groupId, protocolType: "share", state, type: "share" }));
+    return [...classic, ...consumer, ...share];
+  }
+
+  /** Returns null if there is no share group with this id. */
+  describeShareGroup(groupId: string, topics: Topics): DescribedShareGroup | null {
+    const group = this.#state.shareGroups.get(groupId);
+    return group?.isDurable ? group.describe(topics) : null;
+  }
+
+  /** Returns null if there is no share group with this id. */
+  shareProgress(groupId: string): ShareProgress | null {
+    const group = this.#state.shareGroups.get(groupId);
+    return group?.isDurable ? group.progress() : null;
   }
 
   /** Describes a group that uses the protocol of KIP-848. Returns null if it does not exist. */

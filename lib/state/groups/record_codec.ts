@@ -13,9 +13,11 @@ import {
   OffsetCommitKey,
   OffsetCommitValue,
   Reader,
+  SHARE_GROUP_KEY_TYPES,
   Writer,
 } from "../../protocol/mod.ts";
 import { decodeConsumerRecord, encodeConsumerRecord } from "./consumer/record_codec.ts";
+import { decodeShareRecord, encodeShareRecord, isShareRecord } from "./share/record_codec.ts";
 import type { CommittedOffset, GroupRecord, StoredGroup } from "./types.ts";
 
 const OFFSET_VALUE_VERSION = 4;
@@ -36,6 +38,7 @@ export function encodeGroupRecord(record: GroupRecord): RecordBytes {
     encode(OffsetCommitKey, 0, { group: record.groupId, topic: record.topic, partition: record.partition }, writer);
     return { key: writer.finishJoined(), value: record.value === null ? null : offsetValue(record.value, writer) };
   }
+  if (isShareRecord(record)) return encodeShareRecord(record, writer);
   if (record.kind !== "group") return encodeConsumerRecord(record, writer);
   writer.int16(GROUP_METADATA_KEY_TYPE);
   encode(GroupMetadataKey, 0, { group: record.groupId }, writer);
@@ -104,7 +107,10 @@ export function decodeGroupRecord(key: Uint8Array, value: Uint8Array | null): Gr
       },
     };
   }
-  if (type !== GROUP_METADATA_KEY_TYPE) return decodeConsumerRecord(type, reader, value === null ? null : new Reader(value));
+  if (type !== GROUP_METADATA_KEY_TYPE) {
+    const decodeOther = type >= SHARE_GROUP_KEY_TYPES.group ? decodeShareRecord : decodeConsumerRecord;
+    return decodeOther(type, reader, value === null ? null : new Reader(value));
+  }
   const { group: groupId } = decode(GroupMetadataKey, 0, reader);
   if (value === null) return { kind: "group", groupId, value: null };
   const body = new Reader(value);

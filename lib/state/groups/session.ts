@@ -15,6 +15,7 @@ import {
   syncTimerFired,
 } from "./rebalance.ts";
 import { appendGroup } from "./save.ts";
+import { removeShareMember } from "./share/lifecycle.ts";
 import { heartbeatReply, type StepContext, syncRefused, type TimerTarget } from "./state.ts";
 import type { HeartbeatCommand, LeaveCommand, LeaveReply, MemberFence, SyncCommand } from "./types.ts";
 
@@ -119,6 +120,7 @@ function leaveOne(context: StepContext, group: ClassicGroup, memberId: string, i
 
 /** Handles an expired timer: removes the member that timed out, or handles the timeout of a rebalance's JoinGroup or SyncGroup phase. */
 export function expired(context: StepContext, target: TimerTarget): void {
+  if (target.kind === "shareSession") return removeShareMember(context, target.group, target.group.members.get(target.memberId)!);
   if (target.kind === "consumerMember") return consumerExpired(context, target);
   const { group } = target;
   switch (target.kind) {

@@ -8,11 +8,12 @@ import type { ConsumerGroup, ConsumerTimerTarget } from "./consumer/group.ts";
 import { type Expiry, ExpiryQueue } from "./expiry_queue.ts";
 import { type ClassicGroup, type ClassicTimerTarget, EMPTY_BYTES, type Member } from "./group.ts";
 import { OffsetTable } from "./offset_table.ts";
+import type { ShareGroup, ShareTimerTarget } from "./share/group.ts";
 import { TransactionalOffsets } from "./transactional_offsets.ts";
 import type { GroupRecord, GroupSettings, HeartbeatReply, JoinReply, Now, ProducerIdentity, Reply, RequestId, SyncReply } from "./types.ts";
 
 /** Purpose of a timer: the timeout that expires, and its group or member. */
-export type TimerTarget = ClassicTimerTarget | ConsumerTimerTarget;
+export type TimerTarget = ClassicTimerTarget | ConsumerTimerTarget | ShareTimerTarget;
 
 /** Callback for the result of an append. Runs in a later step. `error` is null if the records are durable. */
 export type AppendCallback = (context: StepContext, error: KafkaErrorName | null) => void;
@@ -20,8 +21,10 @@ export type AppendCallback = (context: StepContext, error: KafkaErrorName | null
 export interface GroupsState {
   readonly settings: GroupSettings;
   readonly groups: Map<string, ClassicGroup>;
-  /** Groups that use the protocol of KIP-848. `groups` contains all others. */
+  /** Groups that use the protocol of KIP-848. `groups` has the classic ones. */
   readonly consumerGroups: Map<string, ConsumerGroup>;
+  /** Includes groups whose creation or deletion is being written. No group of another type can have their ids. */
+  readonly shareGroups: Map<string, ShareGroup>;
   /** For each consumer group with an append in progress: the callbacks that run when its latest append has succeeded or failed. */
   readonly lastAppends: Map<ConsumerGroup, AppendCallback[]>;
   readonly offsets: OffsetTable;
@@ -34,6 +37,7 @@ export function emptyState(settings: GroupSettings): GroupsState {
     settings,
     groups: new Map(),
     consumerGroups: new Map(),
+    shareGroups: new Map(),
     lastAppends: new Map(),
     offsets: new OffsetTable(),
     transactional: new TransactionalOffsets(),

@@ -14,6 +14,13 @@ import type {
   ConsumerHeartbeatReply,
   Topics,
 } from "./consumer/types.ts";
+import type {
+  ShareGroupRecord,
+  ShareGroupSettings,
+  ShareHeartbeatCommand,
+  SharePositionsCommand,
+  SharePositionsReply,
+} from "./share/types.ts";
 import type { MemberProtocol, RequestId } from "./shared_types.ts";
 
 export type { MemberProtocol, RequestId };
@@ -41,6 +48,7 @@ export interface GroupSettings {
   readonly offsetsRetentionMs: number;
   /** Returns the current settings of a group that uses the protocol of KIP-848. */
   consumerGroup(groupId: string): ConsumerGroupSettings;
+  shareGroup(groupId: string): ShareGroupSettings;
 }
 
 /** Both clocks at the time of a step, in milliseconds: `mono` for timers, `wall` for timestamps in records. */
@@ -225,7 +233,9 @@ export type Command =
   | { readonly kind: "existingTopics"; readonly topics: ReadonlyMap<string, { readonly topicId: Uuid }> }
   /** Deletes expired offsets and groups. Sent regularly. */
   | { readonly kind: "cleanUp" }
-  | ConsumerHeartbeatCommand;
+  | ConsumerHeartbeatCommand
+  | ShareHeartbeatCommand
+  | SharePositionsCommand;
 
 export type Reply =
   | JoinReply
@@ -236,7 +246,8 @@ export type Reply =
   | EndTransactionReply
   | DeleteGroupsReply
   | DeleteOffsetsReply
-  | ConsumerHeartbeatReply;
+  | ConsumerHeartbeatReply
+  | SharePositionsReply;
 
 // ── results of reads ───────────────────────────────────────────────────────────────────────────────────────
 
@@ -248,7 +259,7 @@ export interface ListedGroup {
   /** Protocol type, or an empty string for a group that only stores offsets. */
   readonly protocolType: string;
   readonly state: GroupStateName | ConsumerGroupStateName;
-  readonly type: "classic" | "consumer";
+  readonly type: "classic" | "consumer" | "share";
 }
 
 export interface DescribedGroup {
@@ -313,7 +324,8 @@ export type GroupRecord =
     readonly value: CommittedOffset | null;
   }
   | { readonly kind: "group"; readonly groupId: string; readonly value: StoredGroup | null }
-  | ConsumerGroupRecord;
+  | ConsumerGroupRecord
+  | ShareGroupRecord;
 
 /** Records to append together, or the marker of a transaction. */
 export interface GroupAppend {

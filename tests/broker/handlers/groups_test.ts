@@ -230,7 +230,7 @@ test.each(versionsOf(findCoordinator))(
   },
 );
 
-test("FindCoordinator refuses share groups, which are not supported", async () => {
+test("FindCoordinator refuses the keys of Kafka's share coordinator", async () => {
   const share = await new GroupClient().ask(findCoordinator, 6, { keyType: 2, coordinatorKeys: ["g:AAAAAAAAAAAAAAAAAAAAAQ:0"] });
   expect(share.coordinators![0]!.errorCode).toBe(code("INVALID_REQUEST"));
 });

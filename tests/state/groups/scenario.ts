@@ -42,6 +42,7 @@ export const SETTINGS: GroupSettings = {
   newMemberJoinTimeoutMs: 300_000,
   offsetMetadataMaxSize: 16,
   offsetsRetentionMs: 100_000,
+  shareGroup: () => ({ maxSize: 3, sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000 }),
   consumerGroup: () => CONSUMER_GROUP_SETTINGS,
 };
 

@@ -21,7 +21,7 @@ const READS_MAX = 200;
 const lag = field(z.int().min(0).nullable(), "Number of unread records; null if the leader of a partition is not available", 42);
 
 const GroupLag = Group.extend({
-  type: field(z.enum(["classic", "consumer"]), "Group protocol: `consumer` is that of KIP-848", "classic"),
+  type: field(z.enum(["classic", "consumer", "share"]), "Group protocol: `consumer` is that of KIP-848, and `share` is a queue", "classic"),
   memberCount: count("Number of members"),
   topics: field(z.array(topicName), "Topics with committed offsets or assigned partitions, ordered by name", ["orders"]),
   lag,

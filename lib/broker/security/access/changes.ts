@@ -4,6 +4,7 @@ import {
   AlterClientQuotas,
   AlterConfigs,
   AlterPartitionReassignments,
+  AlterShareGroupOffsets,
   AlterUserScramCredentials,
   type Api,
   CreateAcls,
@@ -12,6 +13,7 @@ import {
   DeleteAcls,
   DeleteGroups,
   DeleteRecords,
+  DeleteShareGroupOffsets,
   DeleteTopics,
   ElectLeaders,
   errorName,
@@ -80,6 +82,22 @@ const CHANGES: ReadonlyMap<number, Describe<unknown, unknown>> = new Map([
   entry(AlterConfigs, configChanges),
   entry(IncrementalAlterConfigs, configChanges),
   entry(DeleteGroups, (_request, { results }) => results.map((row) => line(`group:${row.groupId}`, row))),
+  entry(
+    AlterShareGroupOffsets,
+    ({ groupId }, response) =>
+      response.errorCode !== 0
+        ? [line(`group:${groupId}`, response)]
+        : response.responses.flatMap(({ topicName, partitions }) =>
+          partitions.map((row) => line(`group:${groupId}`, row, { topic: topicName, partition: row.partitionIndex }))
+        ),
+  ),
+  entry(
+    DeleteShareGroupOffsets,
+    ({ groupId }, response) =>
+      response.errorCode !== 0
+        ? [line(`group:${groupId}`, response)]
+        : response.responses.map((row) => line(`group:${groupId}`, row, { topic: row.topicName })),
+  ),
   entry(
     OffsetDelete,
     ({ groupId }, response) =>

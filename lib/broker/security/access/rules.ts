@@ -73,6 +73,16 @@ export function both<Request, Response>(first: Access<Request, Response>, second
   return (request, context, next) => first(request, context, { refuse: next.refuse, handle: (part) => second(part, context, next) });
 }
 
+/** The rule of a heartbeat: the client may read the group, and describe all topics to which it subscribes. */
+export const asSubscriber = <
+  Request extends { readonly groupId: string; readonly subscribedTopicNames: readonly string[] | null },
+  Response,
+>() =>
+  whole<Request, Response>(({ groupId, subscribedTopicNames }, context) =>
+    denial(context, "read", "group", groupId) ??
+      (subscribedTopicNames?.some((name) => topicDenial(context, "describe", name) !== null) ? "TOPIC_AUTHORIZATION_FAILED" : null)
+  );
+
 type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
 
 /**

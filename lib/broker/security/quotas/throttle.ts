@@ -15,6 +15,7 @@ import {
   type ProduceRequest,
   SaslAuthenticate,
   SaslHandshake,
+  ShareFetch,
 } from "../../../protocol/mod.ts";
 import type { QuotaKey } from "../../../state/mod.ts";
 import { byteLengthOf } from "../../fetch/fetch_read.ts";
@@ -26,6 +27,7 @@ const THROTTLE_TIME_MS_MAX = 0x7fffffff;
 const QUOTA_OF_API: ReadonlyMap<number, QuotaKey> = new Map([
   [Produce.key, "producer_byte_rate"],
   [Fetch.key, "consumer_byte_rate"],
+  [ShareFetch.key, "consumer_byte_rate"],
   [CreateTopics.key, "controller_mutation_rate"],
   [CreatePartitions.key, "controller_mutation_rate"],
   [DeleteTopics.key, "controller_mutation_rate"],
@@ -68,6 +70,7 @@ export class Throttle {
     const limit = this.#limitOf(apiKey);
     if (limit?.key === "producer_byte_rate") this.#charge(limit, producedBytes(request as ProduceRequest));
     if (limit?.key !== "consumer_byte_rate") return request;
+    // The sizes of ShareFetch have the same names and places as those of Fetch.
     const fetch = request as FetchRequest;
     return { ...fetch, maxBytes: Math.min(fetch.maxBytes, Math.ceil(this.#quotas.perWindow(limit))) };
   }

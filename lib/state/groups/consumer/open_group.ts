@@ -19,9 +19,10 @@ export function openGroup(
   context: StepContext,
   { groupId, memberEpoch, clusterTopics }: ConsumerHeartbeatCommand,
 ): ConsumerGroup | Refusal {
-  const { groups, consumerGroups } = context.state;
+  const { groups, consumerGroups, shareGroups } = context.state;
   const known = consumerGroups.get(groupId);
   const classic = groups.get(groupId);
+  if (shareGroups.has(groupId)) return { error: "GROUP_ID_NOT_FOUND", message: `Group ${groupId} is not a consumer group.` };
   if (known?.isDeleting || classic?.state === "Dead") {
     return { error: "COORDINATOR_NOT_AVAILABLE", message: `Group ${groupId} is being deleted` };
   }

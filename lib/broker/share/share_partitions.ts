@@ -1,0 +1,107 @@
+/** The share partitions that this node has in memory. The first fetch of a group opens one, and it closes when it is idle or has a new leader. */
+import type { ShareGroupConfig } from "../../config/mod.ts";
+import { randomUuid } from "../../controller/mod.ts";
+import type { Uuid } from "../../protocol/mod.ts";
+import { refused, type Row } from "../../state/mod.ts";
+import { decodeWindow, noDeliveries, windowBelow } from "../../state/share/mod.ts";
+import { type Leadership, leadershipOf } from "../operations/leadership.ts";
+import type { Services } from "../services.ts";
+import { keyOf } from "./node_operation.ts";
+import type { OpenPosition, PositionStore } from "./position_store.ts";
+import { NOT_LEADER, type ShareNode, SharePartition } from "./share_partition.ts";
+import type { PartitionId } from "./types.ts";
+
+/** Estimated memory of a share partition, and of an unfinished record that has a range of its own. */
+const PARTITION_BYTES = 8 * 1024;
+const RECORD_BYTES = 100;
+
+const NOT_LED = refused(NOT_LEADER.error, NOT_LEADER.message!);
+const shareKey = (groupId: string, id: PartitionId): string => `${keyOf(id)}/${groupId}`;
+
+export class SharePartitions implements ShareNode {
+  readonly counts = noDeliveries();
+  freeRecords: number;
+  readonly #recordsMax: number;
+  readonly #partitionsMax: number;
+  readonly #open = new Map<string, SharePartition>();
+  readonly #opening = new Map<string, { readonly writer: Uuid; readonly result: Promise<Row<SharePartition>> }>();
+  #isClosed = false;
+
+  constructor(readonly services: Services, readonly store: PositionStore, readonly configOf: (groupId: string) => ShareGroupConfig) {
+    const bytes = services.memory.shareOf("shareGroups");
+    this.freeRecords = this.#recordsMax = Math.floor(bytes / 2 / RECORD_BYTES);
+    this.#partitionsMax = Math.floor(bytes / 2 / PARTITION_BYTES);
+  }
+
+  all(): readonly SharePartition[] {
+    return [...this.#open.values()];
+  }
+
+  /** Returns null if the share partition is not in memory. Nobody holds a lock then. */
+  find(groupId: string, id: PartitionId): SharePartition | null {
+    return this.#open.get(shareKey(groupId, id)) ?? null;
+  }
+
+  /** Returns a share partition, and loads it from the coordinator if necessary. */
+  open(groupId: string, id: PartitionId): Row<SharePartition> | Promise<Row<SharePartition>> {
+    const key = shareKey(groupId, id);
+    const known = this.#open.get(key);
+    if (known?.refresh()) return { ok: true, value: known };
+    if (this.#opening.has(key)) return this.#opening.get(key)!.result;
+    const partition = this.services.partitions.byId(id.topicId, id.partition);
+    if (this.#isClosed || !partition?.isLeader) return NOT_LED;
+    if (!this.#makeRoom()) {
+      return refused("KAFKA_STORAGE_ERROR", `This node has no memory for more than its ${this.#open.size} partitions of share groups`);
+    }
+    const position = { groupId, topicId: id.topicId, partition: id.partition, writer: randomUuid(this.services.io) };
+    const result = this.#load(key, leadershipOf(partition), position);
+    this.#opening.set(key, { writer: position.writer, result });
+    return result;
+  }
+
+  /** Closes the share partitions whose positions were reset or deleted. */
+  fence(writers: ReadonlySet<Uuid>): void {
+    for (const [key, { writer }] of this.#opening) if (writers.has(writer)) this.#opening.delete(key);
+    for (const share of this.all()) if (writers.has(share.position.writer)) share.close();
+  }
+
+  closed({ position }: SharePartition): void {
+    this.#open.delete(shareKey(position.groupId, position));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#opening.clear();
+    for (const share of this.all()) share.close();
+  }
+
+  async #load(key: string, leadership: Leadership, position: OpenPosition): Promise<Row<SharePartition>> {
+    let isWanted = false;
+    const opened = await this.store.open(position).finally(() => {
+      isWanted = this.#opening.get(key)?.writer === position.writer;
+      if (isWanted) this.#opening.delete(key);
+    });
+    if (!opened.ok) return refused(opened.error, `Cannot load the position of group "${position.groupId}": ${opened.message}`);
+    const { partition, leaderEpoch } = leadership;
+    // Another fetch may have begun to open the position since `#opening` was cleared.
+    if (!isWanted || this.#opening.has(key) || !partition.isLeader || partition.leaderEpoch !== leaderEpoch) return NOT_LED;
+    const stored = decodeWindow(opened.value.window);
+    // After an election that has lost records, their offsets belong to new ones.
+    const { endOffset: epochEnd } = partition.epochEnd(stored.leaderEpoch);
+    const window = windowBelow(stored, epochEnd === -1 ? partition.logEndOffset : epochEnd);
+    const share = new SharePartition(this, leadership, position, window);
+    if (window !== stored) share.window.revision++;
+    this.#open.set(key, share);
+    share.changed();
+    return { ok: true, value: share };
+  }
+
+  #makeRoom(): boolean {
+    const hasRoom = () => this.#open.size + this.#opening.size < this.#partitionsMax && this.freeRecords > -this.#recordsMax;
+    for (const share of this.#open.values()) {
+      if (hasRoom()) break;
+      if (share.isIdle) share.close();
+    }
+    return hasRoom();
+  }
+}

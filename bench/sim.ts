@@ -24,6 +24,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   upgrade: null,
   elastic: null,
   registry: null,
+  queues: null,
   transfer: null,
 };
 const WARM_UP_SEED = 1_000_001;

@@ -19,8 +19,8 @@ const SHARES = {
   raft: 0.05,
   peers: 0.05,
   metadata: 0.05,
-  storage: 0.1,
-  broker: 0.1,
+  storage: 0.08,
+  broker: 0.08,
   cluster: 0.08,
   upgrade: 0.02,
   failover: 0.04,
@@ -29,11 +29,12 @@ const SHARES = {
   access: 0.03,
   elastic: 0.08,
   registry: 0.02,
+  queues: 0.06,
   transfer: 0.03,
   planted: 0.11,
   exhaustive: 0.05,
   properties: 0.05,
-  fuzz: 0.08,
+  fuzz: 0.06,
 };
 /** Limits of one piece of work. Long enough that starting a process costs little in comparison. */
 const [PIECE_MIN_MS, PIECE_MAX_MS] = [8_000, 120_000];

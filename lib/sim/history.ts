@@ -264,6 +264,48 @@ export interface SettingRead extends Operation, Pick<SettingChanged, "name" | "v
   readonly node: string;
 }
 
+interface Job extends Operation, PartitionId {
+  readonly offset: number;
+}
+
+/** A member of a share group acquired a record. */
+export interface Delivered extends Job {
+  readonly kind: "delivered";
+  /** A member uses only one connection. */
+  readonly member: string;
+  readonly recordId: string;
+  /** Time before which the record must not be delivered. */
+  readonly dueAt: number;
+}
+
+export interface Acknowledged extends Job {
+  readonly kind: "acknowledged";
+  readonly member: string;
+  readonly type: "gap" | "accept" | "release" | "reject" | "renew";
+  /** Shortest time until the next delivery of a released record. */
+  readonly backoffMs: number;
+  readonly outcome: RequestOutcome;
+}
+
+/** A client found a dead letter for the record at this place. */
+export interface DeadLetter extends Job {
+  readonly kind: "deadLetter";
+  readonly recordId: string;
+}
+
+/** An administrator set a share group back to the beginning of a topic. */
+export interface PositionsReset extends Operation {
+  readonly kind: "positionsReset";
+  readonly topic: string;
+  readonly outcome: RequestOutcome;
+}
+
+/** A share group had no lag in a topic at the end of the run. */
+export interface QueueDrained extends Operation {
+  readonly kind: "queueDrained";
+  readonly topic: string;
+}
+
 export type HistoryEvent =
   | Produced
   | Read
@@ -285,6 +327,11 @@ export type HistoryEvent =
   | SchemaMissed
   | SettingChanged
   | SettingRead
+  | Delivered
+  | Acknowledged
+  | DeadLetter
+  | PositionsReset
+  | QueueDrained
   | FinalRead;
 export type History = readonly HistoryEvent[];
 

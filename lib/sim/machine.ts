@@ -12,7 +12,7 @@ import type { EndKind, Owner, ScheduledEvent, World } from "./world.ts";
 const TIMER_LATE_MS = 0.5;
 /** The memory that a machine reports. */
 export const MEMORY_BYTES = 1024 * 1024 * 1024;
-const FIRST_WALL_MS = 1_700_000_000_000;
+export const FIRST_WALL_MS = 1_700_000_000_000;
 
 /** One process of a machine. A restart creates a new object, so that events of the old process can be recognized and dropped. */
 export class Incarnation implements Owner {

@@ -17,6 +17,7 @@ export type TierName =
   | "upgrade"
   | "elastic"
   | "registry"
+  | "queues"
   | "transfer";
 
 export interface Plan {

@@ -89,6 +89,7 @@ const TIER_NAMES: readonly TierName[] = [
   "upgrade",
   "elastic",
   "registry",
+  "queues",
   "transfer",
 ];
 

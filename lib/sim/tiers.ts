@@ -48,6 +48,11 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await Promise.all([loadBroker(), loadFormat("AVRO")]);
     return (await import("./cluster/registry_tier.ts")).registryTier;
   },
+  queues: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    await loadBroker();
+    return (await import("./queues/tier.ts")).queuesTier;
+  },
   transfer: async () => {
     const { loadBroker } = await import("./broker/tier.ts");
     await loadBroker();

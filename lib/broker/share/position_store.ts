@@ -5,6 +5,7 @@ import type { SharePositionsReply } from "../../state/groups/mod.ts";
 import { refused, type Row, type TopicImage } from "../../state/mod.ts";
 import { encodeWindow, windowAt } from "../../state/share/mod.ts";
 import { NODE_CALLER } from "../call.ts";
+import { isUnexpected } from "../error_mapping.ts";
 import type { AnyHandler } from "../handler.ts";
 import { leaderOffsets } from "../operations/lag.ts";
 import { EARLIEST, LATEST } from "../operations/offset_lookup.ts";
@@ -87,6 +88,13 @@ export class PositionStore {
       progress?.windowOf(topicId, partition) == null
     );
     if (missing.length === 0) return SUCCESS;
+    try {
+      // The start offset is final, so it must follow a setting that was changed a moment ago through another node.
+      await controller.catchUp(io.deadlines.in("share.settings", OFFSETS_MS));
+    } catch (error) {
+      if (isUnexpected(error)) throw error;
+      return { error: "COORDINATOR_NOT_AVAILABLE", message: "The controller has not confirmed the settings of the group" };
+    }
     const config = this.#configOf(groupId);
     const partitionCount = progress?.topics.find((known) => known.topicId === topicId)?.partitionCount ?? topic.partitions.length;
     // The group's position in its own dead-letter topic says which dead letters were sent back.

@@ -80,6 +80,7 @@ Seeds are only valid for the same version; scripts also work with later versions
           "upgrade",
           "elastic",
           "registry",
+          "queues",
           "transfer",
           "all",
         ],

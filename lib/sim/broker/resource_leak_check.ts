@@ -65,12 +65,15 @@ const FOR_CLIENTS = [
   "bytes of connections",
   "unanswered requests",
   "parked fetches",
+  "share sessions",
   "fetches that wait for memory",
   "unsent bytes",
   "fetched bytes",
 ];
 
-function resourcesOf({ traffic, services: { fetchBudget, delayedFetches, storage } }: RunningNode): Readonly<Record<string, number>> {
+function resourcesOf(
+  { traffic, services: { fetchBudget, delayedFetches, shareSessions, storage } }: RunningNode,
+): Readonly<Record<string, number>> {
   const { queuedBytes, unwrittenBytes } = storage.stats;
   return {
     "connections": traffic.connections,
@@ -80,6 +83,7 @@ function resourcesOf({ traffic, services: { fetchBudget, delayedFetches, storage
     "bytes of connections": traffic.connectionBytes,
     "unreleased request buffers": traffic.buffers.pieces,
     "parked fetches": delayedFetches.size,
+    "share sessions": shareSessions.size,
     "fetches that wait for memory": fetchBudget.waiting,
     "fetched bytes": fetchBudget.usedBytes,
     "unsent bytes": traffic.unsentBytes,

@@ -148,56 +148,61 @@ export const clusterTier: Tier = {
   name: "cluster",
 
   plan(seed: number): Plan {
-    const draws = (stream: string) => new Draws(seed, `plan/${stream}`);
-    const chosen = draws("transactions?").chance(TRANSACTIONS_CHANCE) ? "transactions" : draws("workloads").pick(KINDS);
-    const kind = withGroupProtocol(chosen, draws("group protocol"));
-    const workload = workloadOf(kind).plan(draws(kind));
-    const horizonMs = GROUP_KINDS.has(kind) ? GROUPS_HORIZON_MS : HORIZON_MS;
-    const hasCleanup = kind === "retention" && draws("cleanup?").chance(CLEANUP_CHANCE);
-    const cleanup = hasCleanup ? drawCleanup(draws("cleanup"), draws("tombstones"), workload.operations) : null;
-    const workloads: WorkloadPlan[] = [{ ...workload, knobs: { ...workload.knobs, ...WITHOUT_LOSSES, ...cleanup?.workload } }];
-    if (draws("elections").chance(ELECTIONS_CHANCE)) workloads.push(workloadOf("elections").plan(draws("elections")));
-    const changesMinInSync = draws("min in sync?").chance(MIN_IN_SYNC_CHANCE);
-    if (changesMinInSync) workloads.push(minInSync.plan(draws("min in sync")));
-    const balancer = drawBalancerKnobs(seed);
-    if (kind === "sequences" && (isBalanced(balancer) || draws("first batches?").chance(FIRST_BATCHES_CHANCE))) {
-      const plan = firstBatches.plan(draws("first batches"));
-      workloads.push(isBalanced(balancer) ? plan : { ...plan, knobs: { ...plan.knobs, changesLeader: 1 } });
-    }
-    const clients = Array.from({ length: workload.clients + EXTRA_MACHINES }, (_, at) => clientName(at + 1));
-    const situation = { horizonMs, nodes: draws("five nodes?").chance(FIVE_NODES_CHANCE) ? 5 : 3, clients };
-    const losesDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) && !allowsSingleCopy(workloads);
-    const forgets = draws("forgetful disk?").chance(FORGETFUL_DISK_CHANCE) && !allowsSingleCopy(workloads);
-    const forgetfulDisk = forgets ? [drawForgetfulDisk(draws("forgetful disk"), situation)] : [];
-    const lostDisk = losesDisk ? drawLostDisk(draws("lost disk"), situation) : forgetfulDisk;
-    const absence = cleanup === null && !changesMinInSync ? [] : [drawLongAbsence(draws("absence"), situation)];
-    // After retention on one replica, the others cannot restore these records any more.
-    const expires = (cleanup?.workload["retentionBytes"] ?? 0) + (cleanup?.workload["retentionMs"] ?? 0) > 0;
-    const isDamaged = draws("damage?").chance(DAMAGE_CHANCE) && lostDisk.length === 0 && !expires && !allowsSingleCopy(workloads);
-    const damage = isDamaged ? drawDamage(draws("damage"), situation) : [];
-    const faults = [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence, ...damage].sort((a, b) => a.at - b.at);
-    const allowsHttp = (kind === "log" || kind === "sequences") && !faults.some((fault) => fault.kind === "drift");
-    if (allowsHttp && draws("http?").chance(HTTP_CHANCE)) workloads.push(httpCluster.plan(draws("http")));
-    return {
-      tier: "cluster",
-      seed,
-      horizonMs,
-      nodes: situation.nodes,
-      knobs: {
-        ...withRoom(drawKnobs(draws("knobs"))),
-        ...drawReplicationKnobs(draws("replication")),
-        ...drawSnapshotKnobs(draws("snapshots")),
-        ...consumerGroupSettings(draws("consumer groups")),
-        ...(kind === consumerGroups.kind && STEADY_COORDINATOR),
-        ...(isDamaged && drawDamageKnobs(draws("damage knobs"))),
-        ...cleanup?.brokers,
-        ...balancer,
-        ...(situation.nodes === 5 && draws("three replicas?").chance(THREE_REPLICAS_CHANCE) && { "default.replication.factor": 3 }),
-      },
-      workloads,
-      faults,
-    };
+    const hasTransactions = new Draws(seed, "plan/transactions?").chance(TRANSACTIONS_CHANCE);
+    return clusterPlan(seed, hasTransactions ? "transactions" : new Draws(seed, "plan/workloads").pick(KINDS));
   },
 
   run: (plan, trace = false) => new BrokerRun(plan, trace).run(),
 };
+
+/** Returns the plan of a run with the main workload `chosen`. */
+export function clusterPlan(seed: number, chosen: typeof KINDS[number] | "transactions"): Plan {
+  const draws = (stream: string) => new Draws(seed, `plan/${stream}`);
+  const kind = withGroupProtocol(chosen, draws("group protocol"));
+  const workload = workloadOf(kind).plan(draws(kind));
+  const horizonMs = GROUP_KINDS.has(kind) ? GROUPS_HORIZON_MS : HORIZON_MS;
+  const hasCleanup = kind === "retention" && draws("cleanup?").chance(CLEANUP_CHANCE);
+  const cleanup = hasCleanup ? drawCleanup(draws("cleanup"), draws("tombstones"), workload.operations) : null;
+  const workloads: WorkloadPlan[] = [{ ...workload, knobs: { ...workload.knobs, ...WITHOUT_LOSSES, ...cleanup?.workload } }];
+  if (draws("elections").chance(ELECTIONS_CHANCE)) workloads.push(workloadOf("elections").plan(draws("elections")));
+  const changesMinInSync = draws("min in sync?").chance(MIN_IN_SYNC_CHANCE);
+  if (changesMinInSync) workloads.push(minInSync.plan(draws("min in sync")));
+  const balancer = drawBalancerKnobs(seed);
+  if (kind === "sequences" && (isBalanced(balancer) || draws("first batches?").chance(FIRST_BATCHES_CHANCE))) {
+    const plan = firstBatches.plan(draws("first batches"));
+    workloads.push(isBalanced(balancer) ? plan : { ...plan, knobs: { ...plan.knobs, changesLeader: 1 } });
+  }
+  const clients = Array.from({ length: workload.clients + EXTRA_MACHINES }, (_, at) => clientName(at + 1));
+  const situation = { horizonMs, nodes: draws("five nodes?").chance(FIVE_NODES_CHANCE) ? 5 : 3, clients };
+  const losesDisk = draws("lost disk?").chance(LOST_DISK_CHANCE) && !allowsSingleCopy(workloads);
+  const forgets = draws("forgetful disk?").chance(FORGETFUL_DISK_CHANCE) && !allowsSingleCopy(workloads);
+  const forgetfulDisk = forgets ? [drawForgetfulDisk(draws("forgetful disk"), situation)] : [];
+  const lostDisk = losesDisk ? drawLostDisk(draws("lost disk"), situation) : forgetfulDisk;
+  const absence = cleanup === null && !changesMinInSync ? [] : [drawLongAbsence(draws("absence"), situation)];
+  // After retention on one replica, the others cannot restore these records any more.
+  const expires = (cleanup?.workload["retentionBytes"] ?? 0) + (cleanup?.workload["retentionMs"] ?? 0) > 0;
+  const isDamaged = draws("damage?").chance(DAMAGE_CHANCE) && lostDisk.length === 0 && !expires && !allowsSingleCopy(workloads);
+  const damage = isDamaged ? drawDamage(draws("damage"), situation) : [];
+  const faults = [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence, ...damage].sort((a, b) => a.at - b.at);
+  const allowsHttp = (kind === "log" || kind === "sequences") && !faults.some((fault) => fault.kind === "drift");
+  if (allowsHttp && draws("http?").chance(HTTP_CHANCE)) workloads.push(httpCluster.plan(draws("http")));
+  return {
+    tier: "cluster",
+    seed,
+    horizonMs,
+    nodes: situation.nodes,
+    knobs: {
+      ...withRoom(drawKnobs(draws("knobs"))),
+      ...drawReplicationKnobs(draws("replication")),
+      ...drawSnapshotKnobs(draws("snapshots")),
+      ...consumerGroupSettings(draws("consumer groups")),
+      ...(kind === consumerGroups.kind && STEADY_COORDINATOR),
+      ...(isDamaged && drawDamageKnobs(draws("damage knobs"))),
+      ...cleanup?.brokers,
+      ...balancer,
+      ...(situation.nodes === 5 && draws("three replicas?").chance(THREE_REPLICAS_CHANCE) && { "default.replication.factor": 3 }),
+    },
+    workloads,
+    faults,
+  };
+}

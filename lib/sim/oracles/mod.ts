@@ -9,6 +9,7 @@ import { committedOffsets, exclusiveOwners, generations, groupSkips, oneOwner } 
 import { leaderLogs } from "./leader_log.ts";
 import { logStarts } from "./log_start.ts";
 import { denseOffsets, monotonicEnds, monotonicLogs, oneRecordPerOffset } from "./offsets.ts";
+import { finishedJobs, lostJobs, twoLocks, wrongDeliveries } from "./queues.ts";
 import { duplicates, inventedRecords, lostWrites, producerOrder, refusedWrites, singleInFlightOrder, unreadLogs } from "./records.ts";
 import { requestOrder } from "./request_order.ts";
 import { deletedSchemas, lostSchemas, registrySettings, schemaIds } from "./schemas.ts";
@@ -49,6 +50,10 @@ export const ORACLES = {
   "lost-schema": lostSchemas,
   "deleted-schema": deletedSchemas,
   "registry-settings": registrySettings,
+  "lost-job": lostJobs,
+  "finished-job": finishedJobs,
+  "two-locks": twoLocks,
+  "wrong-delivery": wrongDeliveries,
 } as const satisfies Readonly<Record<string, Oracle>>;
 
 export type OracleName = keyof typeof ORACLES;

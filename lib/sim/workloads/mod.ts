@@ -1,4 +1,5 @@
 /** All workloads by name. A workload is a group of clients that tests certain features of a complete broker. */
+import { queues } from "../queues/workload.ts";
 import { transfer } from "../transfer/workload.ts";
 import { access } from "./access.ts";
 import { apiParity } from "./api_parity.ts";
@@ -46,6 +47,7 @@ const OTHERS: readonly Workload[] = [
   registry,
   registryContexts,
   transfer,
+  queues,
 ];
 
 /** Returns a workload by name. @throws {RangeError} if it does not exist. */

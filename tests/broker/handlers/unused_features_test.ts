@@ -7,7 +7,7 @@ import type { AnyHandler } from "../../../lib/broker/handler.ts";
 import { acls } from "../../../lib/broker/handlers/acls.ts";
 import { alterReplicaLogDirs } from "../../../lib/broker/handlers/alter_replica_log_dirs.ts";
 import { delegationTokens } from "../../../lib/broker/handlers/delegation_tokens.ts";
-import { shareGroupDescribe } from "../../../lib/broker/handlers/share_group_describe.ts";
+import { streamsGroupDescribe } from "../../../lib/broker/handlers/streams_group_describe.ts";
 import { offsetCommit } from "../../../lib/broker/handlers/offset_commit.ts";
 import { updateFeatures } from "../../../lib/broker/handlers/update_features.ts";
 import { errorName } from "../../../lib/protocol/mod.ts";
@@ -67,10 +67,10 @@ test("a classic group is no group of the unsupported protocols, and the message 
   const commit = { groupId: "classic", generationIdOrMemberEpoch: -1, memberId: "", topics: [{ name: "orders", partitions }] };
   await client.ask(offsetCommit, 8, commit);
   const request = { groupIds: ["classic", "missing"], includeAuthorizedOperations: true };
-  const { groups } = await client.ask(shareGroupDescribe, 1, request);
+  const { groups } = await client.ask(streamsGroupDescribe, 1, request);
   expect(errorsIn(groups)).toEqual(["GROUP_ID_NOT_FOUND", "GROUP_ID_NOT_FOUND"]);
-  expect(groups.map(({ errorMessage }: { errorMessage: string }) => errorMessage)).toEqual([
-    "Group classic is not a share group.",
+  expect(groups.map(({ errorMessage }) => errorMessage)).toEqual([
+    "Group classic is not a streams group.",
     "Group missing not found.",
   ]);
 });

@@ -1,0 +1,34 @@
+/** The faults of the cluster tier, with a share group that reads the topic of another workload, and a topic with delayed records. */
+import { BrokerRun } from "../broker/run.ts";
+import { clusterPlan } from "../cluster/tier.ts";
+import type { Fault, Plan, Tier } from "../plan.ts";
+import { Draws } from "../random.ts";
+import { elections } from "../workloads/elections.ts";
+import { moves } from "../workloads/moves.ts";
+import { queues, SOURCES } from "./workload.ts";
+
+/** Faults that take data from a node. They need three copies of each record, which a move may not leave. */
+const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "oldCopy", "startFileRot", "damage"]);
+
+export const queuesTier: Tier = {
+  name: "queues",
+
+  plan(seed: number): Plan {
+    const draws = new Draws(seed, "plan/queues");
+    const source = draws.below(SOURCES.length);
+    const base = clusterPlan(seed, SOURCES[source]!);
+    const own = queues.plan(draws);
+    const usesWallClock = own.knobs["delayMs"]! + own.knobs["backoffMs"]! > 0;
+    // With drifting clocks, a former leader may rely on an expired lease, and deliver a record that its successor has finished.
+    const faults = base.faults.filter(({ kind }) => kind !== "drift" && !(usesWallClock && kind === "wallJump"));
+    const hasMoves = draws.chance(0.4) && !faults.some(({ kind }) => LOSSES.has(kind));
+    const workloads = [
+      ...base.workloads.filter(({ kind }) => kind === SOURCES[source] || kind === elections.kind),
+      { ...own, knobs: { ...own.knobs, source } },
+      ...hasMoves ? [moves.plan(draws)].map((plan) => ({ ...plan, knobs: { ...plan.knobs, lowestMinInSync: 2 } })) : [],
+    ];
+    return { ...base, tier: "queues", knobs: { ...base.knobs, "group.share.min.record.lock.duration.ms": 1 }, workloads, faults };
+  },
+
+  run: (plan, trace = false) => new BrokerRun(plan, trace).run(),
+};

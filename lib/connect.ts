@@ -1,5 +1,5 @@
 /**
- * The Kafka client for applications: `Producer`, `Consumer` and `Admin`, each with a `connect` function. This file connects the `client`
+ * The Kafka client for applications: `Producer`, `Consumer`, `ShareConsumer`, `Worker` and `Admin`. This file connects the `client`
  * module to the network and the clock of the machine.
  */
 import {
@@ -7,17 +7,25 @@ import {
   checkedAdmin,
   checkedConsumer,
   checkedOptions,
+  checkedShareConsumer,
   type ClientOptions,
   type Cluster,
   type ConsumerApi,
   type ConsumerOptions,
   defaultGroupProtocol,
+  type JobHandler,
   openAdmin,
   openCluster,
   openConsumer,
   openProducer,
+  openShareConsumer,
+  openWorker,
   type ProducerApi,
   type ProducerOptions,
+  type ShareConsumerApi,
+  type ShareConsumerOptions,
+  type WorkerApi,
+  type WorkerOptions,
 } from "./client/mod.ts";
 import { type Deadline, invariant, type Io } from "./io/mod.ts";
 import { createRealIo } from "./io/real/mod.ts";
@@ -53,6 +61,37 @@ export const Consumer = {
     }),
 };
 
+export type ShareConsumer = ShareConsumerApi;
+export const ShareConsumer = {
+  /**
+   * Creates a member of a share group, and resolves when a broker has answered. Call `subscribe` before the first poll.
+   * @throws {KafkaError} for invalid options, or if no broker answers within `connectTimeoutMs`.
+   */
+  connect: async (options: ShareConsumerOptions): Promise<ShareConsumer> => {
+    const consumer = openShareConsumer(realIo(), options);
+    await consumer.connect();
+    return checkedShareConsumer(consumer);
+  },
+};
+
+export type Worker = WorkerApi;
+export const Worker = {
+  /**
+   * Starts a worker that calls `handler` for the records of a share group. Resolves when the group has assigned partitions to it.
+   * @throws {KafkaError} for invalid options, if a topic is missing, or if the worker cannot join the group.
+   */
+  start: async (options: WorkerOptions, handler: JobHandler): Promise<Worker> => {
+    const worker = openWorker(realIo(), options, handler, { onError: printError });
+    await worker.start();
+    return worker;
+  },
+};
+
+const printError: WorkerOptions["onError"] & object = (error, job) =>
+  console.error(job === undefined ? "Worker:" : `Job at offset ${job.offset} of "${job.topic}-${job.partition}":`, error);
+
+const realIo = (): Io => createRealIo({ onFatal: (_code, why) => invariant(false, why) });
+
 export type Admin = AdminApi;
 export const Admin = {
   /**
@@ -75,7 +114,7 @@ async function connected<Client>(
   open: (io: Io, options: ProducerOptions & ConsumerOptions, cluster: Cluster, deadline: Deadline) => Promise<Client>,
 ): Promise<Client> {
   const options = checkedOptions(given);
-  const io = createRealIo({ onFatal: (_code, why) => invariant(false, why) });
+  const io = realIo();
   const cluster = openCluster(io, options);
   try {
     return await open(io, options, cluster, io.deadlines.in("connect", cluster.options.connectTimeoutMs));

@@ -65,6 +65,13 @@ export interface GroupDescription {
   readonly members: readonly GroupMember[];
 }
 
+export interface ShareGroupOffset extends TopicPartition {
+  /** The start offset: all records before it are finished. */
+  readonly offset: number;
+  /** Number of unfinished records, or null if the broker does not know it. */
+  readonly lag: number | null;
+}
+
 export interface LogDirReplica extends TopicPartition {
   readonly sizeBytes: number;
   readonly offsetLag: number;
@@ -193,6 +200,15 @@ export interface AdminApi extends AsyncDisposable {
     offsets: readonly (TopicPartition & OffsetAndMetadata)[],
   ): Promise<readonly PartitionOutcome<void>[]>;
   deleteGroupOffsets(group: string, partitions: readonly TopicPartition[]): Promise<readonly PartitionOutcome<void>[]>;
+  /** Returns the start offset and the lag of a share group in each partition that it has read. */
+  listShareGroupOffsets(group: string): Promise<readonly ShareGroupOffset[]>;
+  /** Sets the start offsets of a share group, and forgets its deliveries. Creates a missing group. Fails while the group has members. */
+  alterShareGroupOffsets(
+    group: string,
+    offsets: readonly (TopicPartition & { readonly offset: number })[],
+  ): Promise<readonly PartitionOutcome<void>[]>;
+  /** Makes a share group forget these topics. Fails while the group has members. */
+  deleteShareGroupOffsets(group: string, topics: readonly string[]): Promise<ReadonlyMap<string, Outcome<void>>>;
   removeGroupMembers(group: string, members: readonly { readonly memberId?: string; readonly groupInstanceId?: string }[]): Promise<
     readonly Outcome<void>[]
   >;

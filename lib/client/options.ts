@@ -15,8 +15,7 @@ const INT32 = optional(integer(1));
 /** For values that no request contains. */
 const POSITIVE = optional(integer(1, Number.MAX_SAFE_INTEGER));
 
-/** The options of all clients, so that one object can configure several. */
-const OPTIONS = input.object<ProducerOptions & ConsumerOptions>({
+export const CLIENT_FIELDS: input.Fields<ClientOptions> = {
   bootstrapServers: serverList,
   // security/settings.ts checks these two.
   ssl: (value) => value as ClientOptions["ssl"],
@@ -28,6 +27,11 @@ const OPTIONS = input.object<ProducerOptions & ConsumerOptions>({
   retryBackoffMs: POSITIVE,
   retryBackoffMaxMs: POSITIVE,
   connectionsMaxIdleMs: POSITIVE,
+};
+
+/** The options of the producer, the consumer and the admin client, so that one object can configure several. */
+const OPTIONS = input.object<ProducerOptions & ConsumerOptions>({
+  ...CLIENT_FIELDS,
   acks: optional(oneOf<"all" | 1 | 0>("all", 1, 0)),
   idempotent: optional(boolean),
   compression: optional(oneOf(...COMPRESSION_TYPES)),

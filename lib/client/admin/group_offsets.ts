@@ -93,11 +93,11 @@ export function deleteGroupOffsets(
 
 type TopicRows = readonly {
   readonly name: string;
-  readonly partitions: readonly { readonly partitionIndex: number; readonly errorCode: number }[];
+  readonly partitions: readonly { readonly partitionIndex: number; readonly errorCode: number; readonly errorMessage?: string | null }[];
 }[];
 
 /** Changes offsets of a group, with one result per partition. Retries partitions with a retriable error. */
-async function atGroup<Item extends TopicPartition>(
+export async function atGroup<Item extends TopicPartition>(
   admin: AdminContext,
   group: string,
   verb: "set" | "delete",
@@ -108,16 +108,16 @@ async function atGroup<Item extends TopicPartition>(
   const deadline = admin.deadline(`${verb} group offsets`);
   const outcomes = await eachOutcome(cluster, deadline, items, async (pending, track) => {
     const topics = await atCoordinator(cluster, "group", group, deadline, (node) => track(send(node, pending, deadline)));
-    const codes = new Map(
+    const rows = new Map(
       topics.flatMap(({ name: topic, partitions }) =>
-        partitions.map(({ partitionIndex: partition, errorCode }) => [partitionKey({ topic, partition }), errorCode] as const)
+        partitions.map((row) => [partitionKey({ topic, partition: row.partitionIndex }), row] as const)
       ),
     );
     return pending.map((item): Outcome<void> => {
       const action = `${verb} the offset of group "${group}" in "${item.topic}-${item.partition}"`;
-      const code = codes.get(partitionKey(item));
-      if (code === undefined) return noAnswer(action);
-      const outcome = outcomeOf(code, action, null, () => undefined);
+      const row = rows.get(partitionKey(item));
+      if (row === undefined) return noAnswer(action);
+      const outcome = outcomeOf(row.errorCode, action, row.errorMessage ?? null, () => undefined);
       if (!outcome.ok && outcome.error.retriable) cluster.forgetCoordinator("group", group);
       return outcome;
     });

@@ -12,7 +12,7 @@ import type { TopicPartition } from "../types.ts";
 import { atAllCoordinators } from "./at_all_coordinators.ts";
 import { atCoordinators } from "./at_coordinators.ts";
 import type { AdminContext } from "./context.ts";
-import { describeConsumerGroups } from "./consumer_groups.ts";
+import { describeConsumerGroups, describeShareGroups } from "./consumer_groups.ts";
 import { byName, failedWith, noAnswer, outcomeOf, trackingAttempts } from "./outcomes.ts";
 
 const STATES_SINCE = 4;
@@ -49,8 +49,9 @@ export async function describeGroups(admin: AdminContext, ids: readonly string[]
     const { groups } = await cluster.call(node, DescribeGroups, { groups: batch }, { deadline });
     const others = groups.filter(({ groupState }) => groupState === "Dead").map(({ groupId }) => groupId);
     const consumerGroups = await describeConsumerGroups(cluster, node, others, deadline);
+    const shareGroups = await describeShareGroups(cluster, node, others.filter((id) => !consumerGroups.has(id)), deadline);
     return batch.map((id) => {
-      const found = consumerGroups.get(id);
+      const found = consumerGroups.get(id) ?? shareGroups.get(id);
       if (found !== undefined) return found;
       const row = groups.find(({ groupId }) => groupId === id);
       const action = `describe group "${id}"`;

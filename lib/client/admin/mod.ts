@@ -23,6 +23,7 @@ import { deleteGroups, describeGroups, listGroups, removeGroupMembers } from "./
 import { changeVoter, describeCluster, describeLogDirs, describeQuorum } from "./nodes.ts";
 import { alterQuotas, listQuotas } from "./quotas.ts";
 import { deleteRecords, describeProducers, listOffsets } from "./records.ts";
+import { alterShareGroupOffsets, deleteShareGroupOffsets, listShareGroupOffsets } from "./share_offsets.ts";
 import {
   abortTransaction,
   describeTransactions,
@@ -100,6 +101,15 @@ class Admin implements AdminApi {
   }
   deleteGroupOffsets(group: string, partitions: readonly TopicPartition[]) {
     return deleteGroupOffsets(this.#context, group, partitions);
+  }
+  listShareGroupOffsets(group: string) {
+    return listShareGroupOffsets(this.#context, group);
+  }
+  alterShareGroupOffsets(group: string, offsets: readonly (TopicPartition & { readonly offset: number })[]) {
+    return alterShareGroupOffsets(this.#context, group, offsets);
+  }
+  deleteShareGroupOffsets(group: string, topics: readonly string[]) {
+    return deleteShareGroupOffsets(this.#context, group, topics);
   }
   removeGroupMembers(group: string, members: readonly { readonly memberId?: string; readonly groupInstanceId?: string }[]) {
     return removeGroupMembers(this.#context, group, members);

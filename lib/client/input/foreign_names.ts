@@ -35,6 +35,14 @@ export const CLIENT_ADVICE = {
   "pass the topic to subscribe() or send()": "topic topics",
 };
 
+export const SHARE_ADVICE = {
+  'set "share.auto.offset.reset" for the group, with admin.alterConfigs()': "autoOffsetReset fromBeginning",
+  'set "share.isolation.level" for the group, with admin.alterConfigs()': "isolation isolation.level",
+  'set "share.delivery.count.limit" for the group, with admin.alterConfigs()': "attempts maxAttempts",
+  'set "share.retry.backoff.ms" for the group, with admin.alterConfigs()': "backoff",
+  'set "share.record.lock.duration.ms" for the group, with admin.alterConfigs()': "lockDuration visibilityTimeout",
+};
+
 export const SSL_ADVICE = {
   'leave it out to verify the broker, or write verify: "none"': "rejectUnauthorized",
   'write verify: "chain" to accept any host name': "checkServerIdentity",

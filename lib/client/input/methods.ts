@@ -1,13 +1,14 @@
 /**
- * Checks the arguments that applications pass to the methods of `Consumer` and `Admin`. The type `Methods` keeps both tables complete. The
+ * Checks the arguments that applications pass to the methods of `Consumer` and `Admin`. The type `Methods` keeps the tables complete. The
  * command line and the simulator call the clients with checked types, and do not use this file.
  */
 import type { Acl, AclFilter } from "../../protocol/mod.ts";
 import type { AdminApi, ConfigChange, ConfigResource, NewAcl, NewTopic, PartitionTransaction, QuotaEntity } from "../admin_types.ts";
+import type { ShareConsumerApi, ShareRecord } from "../share/types.ts";
 import type { ConsumerApi, Position, TopicPartition } from "../types.ts";
 import * as input from "./checks.ts";
 import { TOPIC_ADVICE } from "./foreign_names.ts";
-import { argument, OFFSET, OFFSETS, PARTITION_FIELDS } from "./arguments.ts";
+import { argument, OFFSET, OFFSETS, PARTITION_FIELDS, TOPIC_NAMES } from "./arguments.ts";
 import { timestampMs } from "./records.ts";
 
 const { boolean, dictionary, integer, list, nonEmptyText, nullable, object, objectWith, oneOf, optional, text } = input;
@@ -24,6 +25,7 @@ type Methods<Api> = {
 };
 
 export const checkedConsumer = (consumer: ConsumerApi): ConsumerApi => withChecks(consumer, "consumer", CONSUMER);
+export const checkedShareConsumer = (consumer: ShareConsumerApi): ShareConsumerApi => withChecks(consumer, "consumer", SHARE_CONSUMER);
 export const checkedAdmin = (admin: AdminApi): AdminApi => withChecks(admin, "admin", ADMIN);
 
 /** Replaces the methods of `client` by methods that check their arguments first. */
@@ -82,6 +84,13 @@ const CONSUMER: Methods<ConsumerApi> = {
   lag: ["throws", ["partition", PARTITION]],
   commit: ["rejects", ["offsets", optional(OFFSETS)]],
   committed: ["rejects", PARTITIONS],
+};
+
+const SHARE_CONSUMER: Methods<ShareConsumerApi> = {
+  subscribe: ["throws", ["topics", TOPIC_NAMES]],
+  poll: ["rejects", ["waitMs", input.milliseconds], options<{ maxRecords?: number }>({ maxRecords: optional(integer(1)) })],
+  // The consumer recognizes its records by their identity.
+  acknowledge: ["rejects", ["record", (value) => value as ShareRecord], ["type", optional(oneOf("accept", "release", "reject", "renew"))]],
 };
 
 const ASSIGNMENTS: input.Check<Map<number, number[]>> = (value, name) =>
@@ -155,6 +164,9 @@ const ADMIN: Methods<AdminApi> = {
   listGroupOffsets: ["rejects", GROUP, ["partitions", optional(list(PARTITION))]],
   alterGroupOffsets: ["rejects", GROUP, ["offsets", OFFSETS]],
   deleteGroupOffsets: ["rejects", GROUP, PARTITIONS],
+  listShareGroupOffsets: ["rejects", GROUP],
+  alterShareGroupOffsets: ["rejects", GROUP, ["offsets", list(objectWith({ ...PARTITION_FIELDS, offset: OFFSET }))]],
+  deleteShareGroupOffsets: ["rejects", GROUP, ["topics", list(text)]],
   removeGroupMembers: ["rejects", GROUP, ["members", list(member)]],
   describeCluster: ["rejects", options<{ fenced?: boolean }>({ fenced: FLAG })],
   electLeaders: ["rejects", ["partitions", nullable(list(PARTITION))], options<{ isUnclean?: boolean }>({ isUnclean: FLAG })],

@@ -21,7 +21,7 @@ export { retry } from "./retry.ts";
 export { atController, atCoordinator } from "./routes.ts";
 export { ClientCredentials } from "./security/credentials.ts";
 export { openShareConsumer } from "./share/share_consumer.ts";
-export { openWorker, type RunningWorker } from "./share/worker.ts";
+export { openWorker, type RunningWorker, type WorkerHost } from "./share/worker.ts";
 export type * from "./share/types.ts";
 export type * from "./security/types.ts";
 export type * from "./admin_types.ts";

@@ -80,6 +80,7 @@ test("describeGroups() finds groups of the consumer protocol, too", async () => 
     targetAssignment: assignment,
   };
   const epochs = { groupEpoch: 1, assignmentEpoch: 1 };
+  cluster.on["ShareGroupDescribe"] = () => ({ groups: [] });
   cluster.on["ConsumerGroupDescribe"] = () => ({
     groups: [
       { errorCode: 0, ...epochs, groupId: "new", groupState: "Stable", assignorName: "uniform", members: [member] },
@@ -105,6 +106,7 @@ test("describeGroups() does not report a group as missing if its coordinator mov
   const common = { groupId: "g", errorMessage: null, members: [] };
   cluster.on["DescribeGroups"] = () => ({ groups: [{ ...common, errorCode: 0, groupState: "Dead", protocolType: "", protocolData: "" }] });
   const codes = [errorCode("NOT_COORDINATOR"), 0];
+  cluster.on["ShareGroupDescribe"] = () => ({ groups: [] });
   cluster.on["ConsumerGroupDescribe"] = () => ({
     groups: [{ ...common, errorCode: codes.shift(), groupEpoch: 1, assignmentEpoch: 1, groupState: "Empty", assignorName: "uniform" }],
   });
@@ -126,6 +128,7 @@ test("describeGroups() reports a missing group if the broker has the consumer pr
   cluster.featureLevel = () => Promise.resolve(1);
   const common = { groupId: "g", errorMessage: null, members: [] };
   cluster.on["DescribeGroups"] = () => ({ groups: [{ ...common, errorCode: 0, groupState: "Dead", protocolType: "", protocolData: "" }] });
+  cluster.on["ShareGroupDescribe"] = () => ({ groups: [] });
   cluster.on["ConsumerGroupDescribe"] = () => ({
     groups: [{
       ...common,

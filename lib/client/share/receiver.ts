@@ -28,8 +28,8 @@ const SILENT_MS_MAX = 5_000;
 const LEAVE_MS_MAX = 5_000;
 
 export interface Application {
-  /** Returns the number of records that the application can take now. */
-  demand(): number;
+  /** Returns the number of records to fetch, given the number in the buffer. */
+  demand(buffered: number): number;
   /** Called when there may be records to take, and after each request. */
   onChange(): void;
   /** Called when a third of a lock's time has passed since the last call, if the broker can renew locks. */
@@ -52,13 +52,13 @@ export class Receiver {
   #timer: Timer | null = null;
   #isClosing = false;
 
-  constructor(io: Io, settings: ShareSettings, application: Application) {
+  constructor(io: Io, settings: ShareSettings, application: Application, cluster: Cluster = openCluster(io, settings.client)) {
     this.#io = io;
     this.#settings = settings;
     this.#application = application;
-    this.cluster = openCluster(io, settings.client);
+    this.cluster = cluster;
     const onLeaders = (leaders: ReadonlyMap<number, readonly SharePartition[]>) => this.#assign(leaders);
-    this.#member = new ShareMember({ io, cluster: this.cluster, groupId: settings.groupId, onLeaders, onError: application.onError });
+    this.#member = new ShareMember({ io, cluster, groupId: settings.groupId, onLeaders, onError: application.onError });
   }
 
   get isAssigned(): boolean {
@@ -108,7 +108,7 @@ export class Receiver {
 
   /** Sends the next request of each session that has none in flight. */
   dispatch(): void {
-    const demand = this.#isClosing ? 0 : this.#application.demand() - this.#buffered.size;
+    const demand = this.#isClosing ? 0 : this.#application.demand(this.#buffered.size);
     this.#startFetches(demand);
     for (const session of this.#all) {
       if (session.inFlight === null && (session.hasQueued("renewals") || session.hasQueued("outcomes"))) session.acknowledge();

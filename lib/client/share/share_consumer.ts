@@ -3,6 +3,7 @@ import type { Io } from "../../io/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { Signal } from "../consumer/signal.ts";
 import { CorruptBatch, KafkaError } from "../errors.ts";
+import type { Cluster } from "../types.ts";
 import type { Lock } from "./locks.ts";
 import { Receiver } from "./receiver.ts";
 import { shareSettings } from "./settings.ts";
@@ -12,8 +13,11 @@ import type { Acknowledgement, ShareConsumerApi, ShareConsumerOptions, ShareReco
  * Creates a share consumer without connecting. Its first request opens a connection.
  * @throws {KafkaError} `INVALID_CONFIG` for an invalid option.
  */
-export const openShareConsumer = (io: Io, options: ShareConsumerOptions): ShareConsumerApi & { connect(): Promise<void> } =>
-  new ShareConsumer(io, options);
+export const openShareConsumer = (
+  io: Io,
+  options: ShareConsumerOptions,
+  cluster?: Cluster,
+): ShareConsumerApi & { connect(): Promise<void> } => new ShareConsumer(io, options, cluster);
 
 class ShareConsumer implements ShareConsumerApi {
   readonly #io: Io;
@@ -26,11 +30,12 @@ class ShareConsumer implements ShareConsumerApi {
   #failure: { readonly error: unknown } | null = null;
   #closing: Promise<void> | null = null;
 
-  constructor(io: Io, options: ShareConsumerOptions) {
+  constructor(io: Io, options: ShareConsumerOptions, cluster?: Cluster) {
     const settings = shareSettings(options);
     this.#io = io;
     this.#receiver = new Receiver(io, settings, {
-      demand: () => this.#demand,
+      // A poll returns as soon as it has a record, so further ones would wait in the buffer.
+      demand: (buffered) => buffered > 0 ? 0 : this.#demand,
       onChange: () => this.#changed.notifyAll(),
       onError: (error) => {
         if (error instanceof KafkaError && error.retriable && !(error instanceof CorruptBatch)) {
@@ -39,7 +44,7 @@ class ShareConsumer implements ShareConsumerApi {
         this.#failure ??= { error };
         this.#changed.notifyAll();
       },
-    });
+    }, cluster);
   }
 
   /** Waits until a broker has answered. Closes the consumer if none does. */

@@ -4,6 +4,7 @@ import { Signal } from "../consumer/signal.ts";
 import { CorruptBatch, KafkaError } from "../errors.ts";
 import { argument } from "../input/arguments.ts";
 import { callback } from "../input/checks.ts";
+import type { Cluster } from "../types.ts";
 import type { Lock } from "./locks.ts";
 import { Receiver } from "./receiver.ts";
 import { workerSettings } from "./settings.ts";
@@ -13,8 +14,8 @@ import type { Acknowledgement, Job, JobHandler, WorkerApi, WorkerOptions } from 
 export interface WorkerHost {
   /** Used if the options have no `onError`. */
   readonly onError: NonNullable<WorkerOptions["onError"]>;
-  /** The worker acquires at most this number of jobs. */
-  readonly jobsMax?: number;
+  /** Returns how many more jobs are wanted, including those that are running. */
+  readonly jobsLeft?: () => number;
   /** Called while no handler runs and the leaders have no records. */
   readonly onIdle?: () => void;
 }
@@ -25,8 +26,8 @@ export interface RunningWorker extends WorkerApi {
 }
 
 /** Creates a worker without connecting. @throws {KafkaError} `INVALID_CONFIG` for an invalid option. */
-export const openWorker = (io: Io, options: WorkerOptions, handler: JobHandler, host: WorkerHost): RunningWorker =>
-  new JobWorker(io, options, handler, host);
+export const openWorker = (io: Io, options: WorkerOptions, handler: JobHandler, host: WorkerHost, cluster?: Cluster): RunningWorker =>
+  new JobWorker(io, options, handler, host, cluster);
 
 class JobWorker implements RunningWorker {
   readonly #io: Io;
@@ -36,19 +37,19 @@ class JobWorker implements RunningWorker {
   readonly #receiver: Receiver;
   readonly #running = new Map<Lock, Job>();
   readonly #changed = new Signal();
-  #jobsLeft: number;
+  /** False once the worker starts no further handlers. */
+  #isTaking = true;
   /** The errors of the start, or null after it. */
   #startErrors: unknown[] | null = [];
   #closing: Promise<void> | null = null;
 
-  constructor(io: Io, options: WorkerOptions, handler: JobHandler, host: WorkerHost) {
+  constructor(io: Io, options: WorkerOptions, handler: JobHandler, host: WorkerHost, cluster?: Cluster) {
     this.#io = io;
     this.#settings = workerSettings(options);
     this.#handler = argument("Worker.start", "handler", callback<JobHandler>, handler);
     this.#host = host;
-    this.#jobsLeft = host.jobsMax ?? Infinity;
     this.#receiver = new Receiver(io, this.#settings, {
-      demand: () => this.#closing === null ? this.#freeSlots : 0,
+      demand: (buffered) => this.#closing === null ? this.#freeSlots - buffered : 0,
       onChange: () => this.#onChange(),
       onAging: (lock) => this.#acknowledge(lock, this.#running.get(lock), "renew"),
       onError: (error) => {
@@ -56,7 +57,7 @@ class JobWorker implements RunningWorker {
         this.#startErrors.push(error);
         this.#changed.notifyAll();
       },
-    });
+    }, cluster);
   }
 
   async start(): Promise<void> {
@@ -102,12 +103,12 @@ class JobWorker implements RunningWorker {
     // The records of the fetches in flight are handled too. Releasing them would use up one of their attempts.
     this.#receiver.wake();
     while (await this.#changed.wait(this.#io, deadline)) if (this.#running.size === 0 && !this.#receiver.isFetching) break;
-    this.#jobsLeft = 0;
+    this.#isTaking = false;
     await this.#receiver.close();
   }
 
   get #freeSlots(): number {
-    return Math.min(this.#settings.concurrency - this.#running.size, this.#jobsLeft);
+    return this.#isTaking ? Math.min(this.#settings.concurrency, this.#host.jobsLeft?.() ?? Infinity) - this.#running.size : 0;
   }
 
   #onChange(): void {
@@ -118,7 +119,6 @@ class JobWorker implements RunningWorker {
 
   async #run(lock: Lock): Promise<void> {
     const job: Job = jobOf(lock, () => this.#acknowledge(lock, job, "reject"));
-    this.#jobsLeft--;
     this.#running.set(lock, job);
     let outcome: Acknowledgement = "accept";
     try {

@@ -18,7 +18,7 @@ export const COMMANDS: CommandTable = {
     load: async () => (await import("./schema/mod.ts")).schemaGroup,
   },
   group: {
-    summary: "list and describe consumer groups, move and delete their offsets",
+    summary: "list and describe consumer and share groups, move and delete their offsets",
     load: async () => (await import("./group/mod.ts")).groupGroup,
   },
   transaction: {

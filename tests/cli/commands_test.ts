@@ -175,6 +175,9 @@ describe("barnabas group", () => {
     { topic: "orders", partition: 0, offset: 12 },
   ];
 
+  const describeGroups = async () =>
+    new Map([["g", ok({ groupId: "g", state: "Empty", protocolType: "consumer", protocol: "", coordinator: 1, members: [] })]]);
+
   test("describe shows no total lag if the end of a partition is unknown", async () => {
     const group = { groupId: "g", state: "Empty", protocolType: "consumer", protocol: "", coordinator: 1, members: [] };
     const noLeader = refused("LEADER_NOT_AVAILABLE", "no leader");
@@ -211,6 +214,7 @@ describe("barnabas group", () => {
   test("reset-offsets shows the plan, and applies it only with --execute", async () => {
     let moved: unknown = null;
     const admin = {
+      describeGroups,
       listGroupOffsets,
       listOffsets,
       describeTopics,
@@ -250,7 +254,7 @@ describe("barnabas group", () => {
   });
 
   test("reset-offsets refuses to shift an offset that was never committed", async () => {
-    const admin = { listGroupOffsets: async () => [], listOffsets, describeTopics };
+    const admin = { describeGroups, listGroupOffsets: async () => [], listOffsets, describeTopics };
     expect(await runWith({ admin }, "group", "reset-offsets", "g", "--topic", "orders:1", "--shift", "7", "--execute")).toMatchObject({
       code: 1,
       error: expect.stringContaining("Cannot shift partition orders-1: it has no committed offset"),
@@ -259,6 +263,7 @@ describe("barnabas group", () => {
 
   test("reset-offsets reports the partitions that failed", async () => {
     const admin = {
+      describeGroups,
       listGroupOffsets,
       listOffsets,
       alterGroupOffsets: async () =>

@@ -135,6 +135,7 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
       world.onConsumer?.(options);
       return given("consumer", world.consumer);
     },
+    worker: () => Promise.reject(new Error("The fake cluster has no share groups")),
     close: async () => undefined,
   });
   const open: OpenContext = ({ out, common, clientOptions, interrupted }) => {

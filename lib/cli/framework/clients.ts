@@ -1,5 +1,17 @@
 /** Creates clients of one cluster for a command. The client module is loaded on first use. */
-import type { AdminApi, ClientOptions, Cluster, ConsumerApi, ConsumerOptions, ProducerApi, ProducerOptions } from "../../client/mod.ts";
+import type {
+  AdminApi,
+  ClientOptions,
+  Cluster,
+  ConsumerApi,
+  ConsumerOptions,
+  JobHandler,
+  ProducerApi,
+  ProducerOptions,
+  RunningWorker,
+  WorkerHost,
+  WorkerOptions,
+} from "../../client/mod.ts";
 import type { Io } from "../../io/mod.ts";
 import { ApiVersions } from "../../protocol/mod.ts";
 import type { Clients, PropertyOptions } from "./context.ts";
@@ -68,6 +80,12 @@ export class RealClients implements Clients {
     await this.cluster();
     const { openConsumer } = await import("../../client/mod.ts");
     return this.#kept(openConsumer(this.#io, { ...this.#options(), ...options }));
+  }
+
+  async worker(options: Omit<WorkerOptions, keyof ClientOptions>, handler: JobHandler, host: WorkerHost): Promise<RunningWorker> {
+    await this.cluster();
+    const { openWorker } = await import("../../client/mod.ts");
+    return this.#kept(openWorker(this.#io, { ...this.#options(), closeTimeoutMs: this.timeoutMs, ...options }, handler, host));
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,17 @@
 /** The context of a running command: process, I/O, output and cluster clients. */
-import type { AdminApi, ClientOptions, Cluster, ConsumerApi, ConsumerOptions, ProducerApi, ProducerOptions } from "../../client/mod.ts";
+import type {
+  AdminApi,
+  ClientOptions,
+  Cluster,
+  ConsumerApi,
+  ConsumerOptions,
+  JobHandler,
+  ProducerApi,
+  ProducerOptions,
+  RunningWorker,
+  WorkerHost,
+  WorkerOptions,
+} from "../../client/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import type { Io } from "../../io/mod.ts";
 import type { Output } from "./output.ts";
@@ -43,6 +55,7 @@ export interface Clients {
   admin(): Promise<AdminApi>;
   producer(options: Omit<ProducerOptions, keyof ClientOptions>): Promise<ProducerApi>;
   consumer(options: Omit<ConsumerOptions, keyof ClientOptions>): Promise<ConsumerApi>;
+  worker(options: Omit<WorkerOptions, keyof ClientOptions>, handler: JobHandler, host: WorkerHost): Promise<RunningWorker>;
   close(): Promise<void>;
 }
 

@@ -5,6 +5,7 @@ import { UsageError } from "../framework/exit.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
 import { counted } from "../framework/values.ts";
+import { isShareGroup, offsetsOf } from "./offsets.ts";
 
 const POSITION_IS_LOST = ", so that consumers skip records or read them again";
 
@@ -21,7 +22,7 @@ export const deleteGroups = command({
   async run(context, { args }) {
     const admin = await context.clients.admin();
     await confirm(context, async () => {
-      const offsets = (await Promise.all(args.ids.map((id) => admin.listGroupOffsets(id)))).flat();
+      const offsets = (await Promise.all(args.ids.map(async (id) => offsetsOf(admin, id, await isShareGroup(admin, id) ?? false)))).flat();
       return `Delete ${listed("group", args.ids)}, with ${counted(offsets.length, "committed offset")}${
         offsets.length > 0 ? POSITION_IS_LOST : ""
       }`;
@@ -34,7 +35,8 @@ export const deleteGroups = command({
 export const deleteOffsets = command({
   name: "delete-offsets",
   summary: "delete committed offsets of a group",
-  details: "Offsets of topics that members are subscribed to cannot be deleted.",
+  details:
+    "Offsets of topics that members are subscribed to cannot be deleted. A share group must have no members, and forgets whole topics.",
   connects: true,
   isDestructive: true,
   json: "an array of topic, partition, ok, or error and message",
@@ -46,12 +48,19 @@ export const deleteOffsets = command({
   async run(context, { flags, args }) {
     if (flags.topic.length === 0) throw new UsageError('Flag "--topic" is missing: name the topics');
     const admin = await context.clients.admin();
+    const isShare = await isShareGroup(admin, args.group);
+    if (isShare && flags.topic.some((topic) => topic.includes(":"))) {
+      throw new UsageError("For a share group, name only topics, without partitions");
+    }
     const partitions = await chosenPartitions(admin, "--topic", flags.topic);
     await confirm(
       context,
       `Delete the offsets of group ${args.group} in ${listed("partition", partitions.map(partitionText))}${POSITION_IS_LOST}`,
     );
-    const done = await admin.deleteGroupOffsets(args.group, partitions);
+    const byTopic = isShare ? await admin.deleteShareGroupOffsets(args.group, [...new Set(partitions.map(({ topic }) => topic))]) : null;
+    const done = byTopic === null
+      ? await admin.deleteGroupOffsets(args.group, partitions)
+      : partitions.map((one) => ({ ...one, ...byTopic.get(one.topic)! }));
     await settle(
       context,
       done.map((outcome) => ({ of: { topic: outcome.topic, partition: outcome.partition }, outcome })),

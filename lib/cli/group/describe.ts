@@ -7,10 +7,12 @@ import { CommandFailed } from "../framework/exit.ts";
 import { errorJson, inOrder } from "../framework/outcomes.ts";
 import type { Output } from "../framework/output.ts";
 import { endsOf } from "../partitions.ts";
+import { byPartition } from "./offsets.ts";
 
 export const describe = command({
   name: "describe",
   summary: "show members, offsets and lag of groups",
+  details: "For a share group, START is the offset before which all records are finished, and LAG counts the unfinished records.",
   connects: true,
   timeout: "5s",
   json: "an array of groupId, state, protocolType, protocol, coordinator, members, offsets (with end and lag), lag (null if unknown)",
@@ -22,7 +24,9 @@ export const describe = command({
     const found = inOrder(args.ids, await admin.describeGroups(args.ids));
     const described = await Promise.all(
       found.map(async ([groupId, outcome]) =>
-        outcome.ok ? await withOffsets(out, admin, outcome.value) : { groupId, failed: outcome.error }
+        !outcome.ok
+          ? { groupId, failed: outcome.error }
+          : await (outcome.value.protocolType === "share" ? withShareOffsets : withOffsets)(out, admin, outcome.value)
       ),
     );
     await out.result(
@@ -37,7 +41,7 @@ export const describe = command({
 interface OffsetRow {
   readonly topic: string;
   readonly partition: number;
-  /** Committed offset, or null if there is none. */
+  /** Committed offset, or null if there is none. For a share group, its start offset. */
   readonly committed: number | null;
   readonly end: number | null;
   readonly lag: number | null;
@@ -62,7 +66,7 @@ async function withOffsets(out: Output, admin: AdminApi, group: GroupDescription
       rows.set(key(topic, partition), { topic, partition, committed: known?.committed ?? null, memberId });
     }
   }
-  const sorted = [...rows.values()].sort((a, b) => a.topic < b.topic ? -1 : a.topic > b.topic ? 1 : a.partition - b.partition);
+  const sorted = [...rows.values()].sort(byPartition);
   const ends = await endsOf(out, admin, sorted);
   const offsets = sorted.map(({ memberId, ...row }, at) => {
     const { start, end } = ends[at]!;
@@ -73,11 +77,25 @@ async function withOffsets(out: Output, admin: AdminApi, group: GroupDescription
   return { ...group, offsets, lag: totalLag(offsets) };
 }
 
-function text(out: Output, { groupId, state, protocol, coordinator, members, offsets, lag }: Described): string {
+async function withShareOffsets(out: Output, admin: AdminApi, group: GroupDescription): Promise<Described> {
+  const rows = (await admin.listShareGroupOffsets(group.groupId)).toSorted(byPartition);
+  const ends = await endsOf(out, admin, rows);
+  const offsets = rows.map(({ offset, lag, ...partition }, at) => ({
+    ...partition,
+    committed: offset,
+    end: ends[at]!.end,
+    lag,
+    memberId: null,
+  }));
+  return { ...group, offsets, lag: totalLag(offsets) };
+}
+
+function text(out: Output, { groupId, state, protocolType, protocol, coordinator, members, offsets, lag }: Described): string {
   const client = new Map(members.map(({ memberId, clientId, clientHost }) => [memberId, `${clientId}@${clientHost.replace(/^\//, "")}`]));
+  const isShare = protocolType === "share";
   return [
     out.fields([
-      ["Group", groupId],
+      [isShare ? "Share group" : "Group", groupId],
       ["State", state],
       ["Assignor", protocol],
       ["Coordinator", coordinator],
@@ -97,12 +115,14 @@ function text(out: Output, { groupId, state, protocol, coordinator, members, off
       [
         { title: "TOPIC" },
         { title: "PARTITION", align: "right" },
-        { title: "COMMITTED", align: "right" },
+        { title: isShare ? "START" : "COMMITTED", align: "right" },
         { title: "END", align: "right" },
         { title: "LAG", align: "right" },
-        { title: "CLIENT" },
+        ...isShare ? [] : [{ title: "CLIENT" }],
       ],
-      offsets.map((row) => [row.topic, row.partition, row.committed, row.end, row.lag, row.memberId && (client.get(row.memberId) ?? null)]),
+      offsets.map((
+        { topic, partition, committed, end, lag, memberId },
+      ) => [topic, partition, committed, end, lag, ...isShare ? [] : [memberId && (client.get(memberId) ?? null)]]),
     ),
   ].filter((part) => part !== "").join("\n");
 }

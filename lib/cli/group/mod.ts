@@ -8,6 +8,6 @@ import { resetOffsets } from "./reset_offsets.ts";
 
 export const groupGroup: CommandGroup = {
   name: "group",
-  summary: "list and describe consumer groups, move and delete their offsets",
+  summary: "list and describe consumer and share groups, move and delete their offsets",
   commands: [list, describe, resetOffsets, deleteGroups, deleteOffsets, removeMember],
 };

@@ -8,12 +8,13 @@ import { explained } from "../framework/errors.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { chosenPartitions, endsOf, offsetsAt, partitionText } from "../partitions.ts";
 import { counted, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
+import { byPartition, isShareGroup, offsetsOf } from "./offsets.ts";
 
 export const resetOffsets = command({
   name: "reset-offsets",
   summary: "change the committed offsets of a group; shows a plan unless --execute is given",
   details: "The group must have no active members. Offsets are limited to existing records. --shift needs a committed offset.\n" +
-    "--execute asks first if the group would skip records.",
+    "--execute asks first if the group would skip records. A share group delivers all records from the new offsets on, also finished ones.",
   connects: true,
   isDestructive: true,
   json: "groupId, executed, and offsets: topic, partition, current, next, and error and message where it failed",
@@ -22,6 +23,7 @@ export const resetOffsets = command({
     "all-topics": { type: "boolean", help: "all partitions with committed offsets" },
     "to": { type: "string", value: "PLACE", help: OFFSET_SPEC_FORM },
     "shift": { type: "integer", value: "N", help: "move offsets by N records; negative moves back" },
+    "share": { type: "boolean", help: "if the group does not exist, create a share group and not a consumer group" },
     "dry-run": { type: "boolean", help: "only show the plan (default)" },
     "execute": { type: "boolean", help: "apply the plan" },
   },
@@ -37,10 +39,12 @@ export const resetOffsets = command({
     if (flags.execute && flags["dry-run"]) throw new UsageError("Choose one of --execute and --dry-run");
     const target = flags.to === null ? { shift: flags.shift! } : parseOffsetSpec("--to", flags.to, context.io.clock.wall());
     const admin = await context.clients.admin();
-    const plan = await planned(context, admin, args.group, flags.topic, target);
+    const isShare = await isShareGroup(admin, args.group) ?? flags.share;
+    if (flags.share && !isShare) throw new CommandFailed(`Group "${args.group}" is not a share group: leave out --share`);
+    const plan = await planned(context, admin, await offsetsOf(admin, args.group, isShare), flags.topic, target);
     if (plan.length === 0) throw new CommandFailed(`Group "${args.group}" has no committed offsets: choose partitions with --topic`);
     if (flags.execute) await confirmSkipping(context, args.group, plan);
-    const failures = flags.execute ? await execute(admin, args.group, plan) : new Map<Step, Failure>();
+    const failures = flags.execute ? await execute(admin, args.group, isShare, plan) : new Map<Step, Failure>();
     await show(context, args.group, plan, flags.execute, failures);
   },
 });
@@ -56,11 +60,10 @@ type Failure = Pick<KafkaError, "error" | "message">;
 async function planned(
   context: Context,
   admin: AdminApi,
-  group: string,
+  committed: readonly (TopicPartition & { readonly offset: number })[],
   topics: readonly string[],
   target: OffsetSpec | { readonly shift: number },
 ): Promise<readonly Step[]> {
-  const committed = await admin.listGroupOffsets(group);
   const current = new Map(committed.map(({ topic, partition, offset }) => [`${topic}/${partition}`, offset]));
   const partitions = topics.length === 0
     ? committed.map(({ topic, partition }) => ({ topic, partition }))
@@ -81,7 +84,7 @@ async function planned(
     return shifted.offset;
   };
   return partitions.map((partition, row) => ({ ...partition, current: at(partition), next: next(partition, row) }))
-    .sort((a, b) => a.topic < b.topic ? -1 : a.topic > b.topic ? 1 : a.partition - b.partition);
+    .sort(byPartition);
 }
 
 async function confirmSkipping(context: Context, group: string, plan: readonly Step[]): Promise<void> {
@@ -93,8 +96,9 @@ async function confirmSkipping(context: Context, group: string, plan: readonly S
 }
 
 /** Commits the new offsets. Returns the error of each partition that failed. */
-async function execute(admin: AdminApi, group: string, plan: readonly Step[]): Promise<Map<Step, Failure>> {
-  const done = await admin.alterGroupOffsets(group, plan.map(({ topic, partition, next }) => ({ topic, partition, offset: next })));
+async function execute(admin: AdminApi, group: string, isShare: boolean, plan: readonly Step[]): Promise<Map<Step, Failure>> {
+  const offsets = plan.map(({ topic, partition, next }) => ({ topic, partition, offset: next }));
+  const done = await (isShare ? admin.alterShareGroupOffsets(group, offsets) : admin.alterGroupOffsets(group, offsets));
   return new Map(plan.flatMap((step, row) => {
     const outcome = done[row];
     if (outcome === undefined || outcome.ok) return [];
@@ -104,7 +108,9 @@ async function execute(admin: AdminApi, group: string, plan: readonly Step[]): P
 
 /** Returns the message for an error of the coordinator. UNKNOWN_MEMBER_ID means that the group still has members. */
 function reasonOf(group: string, error: KafkaError): string {
-  return error.error === "UNKNOWN_MEMBER_ID" ? `Group "${group}" has members: stop them first` : explained(error);
+  return ["UNKNOWN_MEMBER_ID", "NON_EMPTY_GROUP"].includes(error.error)
+    ? `Group "${group}" has members: stop them first`
+    : explained(error);
 }
 
 async function show(

@@ -10,10 +10,11 @@ import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { valueOf } from "../framework/outcomes.ts";
 import { chosenPartitions, offsetsAt } from "../partitions.ts";
 import { Progress } from "../framework/progress.ts";
+import { printShared } from "./consume_share.ts";
 import { type Decode, DECODE_FLAGS, decoderOf, hasSchemaId } from "./decoding.ts";
 import { FetchErrors } from "./fetch_errors.ts";
-import { compileFormat, FORMAT_HELP } from "./format.ts";
-import { Printer } from "./printer.ts";
+import { FORMAT_HELP } from "./format.ts";
+import { Printer, writerOf } from "./printer.ts";
 import { RecordSearch } from "./record_search.ts";
 import { durationText, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
 
@@ -41,13 +42,21 @@ export const consumeCommand = command({
   details: `Without --follow, stops at the end of the partitions at the time of the start. With a group, starts at the committed offsets
 and commits the printed records. If the group has other members, reads only the partitions that the group assigns to this one.
 
+With --share, works like a worker of a queue: accepts each record after it is written to the output, and without --follow stops when no
+record is available. --skip-errors rejects the records that cannot be decoded. To take a few records, use --count and not "head": a record
+in the buffer of a pipe counts as written. A new share group starts at the end of the topic, unless you first run
+"barnabas config set group/GROUP share.auto.offset.reset=earliest".
+
 ${FORMAT_HELP}`,
   connects: true,
   endsWhenInterrupted: true,
   json: "one object per line: topic, partition, offset, timestamp, key, value, headers; keyBase64 and valueBase64 for binary data",
   flags: {
     ...READ_FLAGS,
+    // Without a default, so that --share can refuse both values.
+    "isolation": { type: "choice", choices: READ_FLAGS.isolation.choices, help: `${READ_FLAGS.isolation.help}; default read_uncommitted` },
     "group": { type: "string", short: "g", value: "GROUP", help: "join this consumer group", completes: "group" },
+    "share": { type: "string", value: "GROUP", help: "take the records from this share group, as a queue", completes: "group" },
   },
   arguments: { topics: { label: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", many: true, completes: "topic" } },
   examples: [
@@ -58,9 +67,13 @@ ${FORMAT_HELP}`,
       does: "records of the last hour, with timestamps and keys",
     },
     { command: "barnabas consume orders --group billing --json | jq .value", does: "as a consumer group, for a program" },
+    { command: "barnabas consume jobs --share workers --count 1", does: "take one job from a queue" },
     { command: "barnabas consume orders --decode", does: "Avro, Protobuf or JSON Schema records as JSON" },
   ],
-  run: (context, { flags, args }) => printRecords(context, flags, args.topics, null),
+  run: (context, { flags, args }) =>
+    flags.share === null
+      ? printRecords(context, { ...flags, isolation: flags.isolation ?? READ_FLAGS.isolation.default }, args.topics, null)
+      : printShared(context, flags, args.topics, flags.share),
 });
 
 interface ReadFlags extends FlagValues<typeof DECODE_FLAGS> {
@@ -83,7 +96,6 @@ export async function printRecords(
   filter: RecordFilter | null,
 ): Promise<void> {
   if (flags.follow && flags.until !== null) throw new UsageError("Choose one of --follow and --until");
-  if (context.out.isJson && flags.format !== null) throw new UsageError("Choose one of --json and --format");
   if (flags.group !== null && flags.partition !== null) throw new UsageError("Choose one of --group and --partition");
   if (flags.group !== null && topics.some((topic) => topic.includes(":"))) {
     throw new UsageError("With --group, name only topics: the group assigns the partitions");
@@ -94,8 +106,7 @@ export async function printRecords(
     throw new UsageError('With --group, --from is "earliest" or "latest": where a partition begins in which nothing is committed');
   }
   const until = flags.follow ? null : parseOffsetSpec("--until", flags.until ?? "end", nowMs);
-  const format = context.out.isJson ? "json" : flags.format ?? "%v\\n";
-  const write = compileFormat(format, { safe: context.host.isOutTerminal });
+  const write = writerOf(context, flags.format);
   const names = flags.partition === null ? topics : topics.map((topic) => `${topic}:${flags.partition}`);
   const admin = await context.clients.admin();
   const partitions = await chosenPartitions(admin, "TOPIC", names);

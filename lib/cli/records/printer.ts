@@ -1,13 +1,21 @@
 /** Prints records in batches, and tracks the offsets of records that are completely written to the output. */
 import type { IncomingRecord, TopicPartition } from "../../client/mod.ts";
+import type { Context } from "../framework/context.ts";
+import { UsageError } from "../framework/exit.ts";
 import type { Output } from "../framework/output.ts";
 import { ByteSink } from "./byte_sink.ts";
-import type { RecordWriter } from "./format.ts";
+import { compileFormat, type RecordWriter } from "./format.ts";
 
 /** Number of buffered bytes after which output is written. */
 const BUFFER_BYTES = 64 * 1024;
 
 type Next = TopicPartition & { readonly offset: number };
+
+/** Returns the writer for --format or --json. @throws {UsageError} */
+export function writerOf({ out, host }: Context, format: string | null): RecordWriter {
+  if (out.isJson && format !== null) throw new UsageError("Choose one of --json and --format");
+  return compileFormat(out.isJson ? "json" : format ?? "%v\n", { safe: host.isOutTerminal });
+}
 
 export class Printer {
   readonly #out: Output;

@@ -67,3 +67,15 @@ test("docs/client.md: a transaction writes an invoice for each order", async () 
   expect(invoices).toEqual(["invoice for order 0", "invoice for order 1"]);
   expect(await consumer.committed([{ topic: "orders", partition: 0 }])).toMatchObject([{ offset: 2 }]);
 });
+
+test("docs/client.md: a worker gets the job that is sent after its start", async () => {
+  await using broker = await Broker.start({ storage: "memory" });
+  expect(await run("worker", broker, (output) => linesUntil(output, /Sending/))).toBe("Sending to ada@example.com\n");
+});
+
+test("docs/client.md: a share consumer reads older records after a change of the group's settings", async () => {
+  await using broker = await Broker.start({ storage: "memory", topics: ["emails"] });
+  await broker.produce("emails", [{ value: "ada@example.com" }]);
+  await run("settings", broker, null);
+  expect(await run("share", broker, null)).toBe("0 1\n");
+});

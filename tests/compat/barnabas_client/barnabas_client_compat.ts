@@ -4,10 +4,11 @@ import { onEachCluster } from "../support/clusters.ts";
 import { scenarios as admin } from "./scenarios/admin.ts";
 import { scenarios as consumer } from "./scenarios/consumer.ts";
 import { scenarios as producer } from "./scenarios/producer.ts";
+import { scenarios as share } from "./scenarios/share.ts";
 import { scenarios as transactions } from "./scenarios/transactions.ts";
 
 onEachCluster((bootstrap) => {
-  for (const [area, scenarios] of Object.entries({ admin, producer, consumer, transactions })) {
+  for (const [area, scenarios] of Object.entries({ admin, producer, consumer, share, transactions })) {
     for (const [name, run] of Object.entries(scenarios)) test(`${area}: ${name}`, () => run(bootstrap()), 120_000);
   }
 });

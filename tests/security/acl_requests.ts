@@ -65,6 +65,7 @@ function groupRows(topics: Topics): readonly Row[] {
     groups: GROUPS.map((groupId) => ({ groupId, topics: wanted })),
   });
   const modern = { ...MEMBER, memberEpoch: 5, groupId: "ok-modern" };
+  const shared = { groupId: "ok-unused", memberId: "stranger" };
   return [
     ["FindCoordinator", "groups", { key: "ok-group", coordinatorKeys: GROUPS }],
     ["JoinGroup", "stranger", { ...MEMBER, sessionTimeoutMs: 10_000, protocolType: "consumer", protocols: [{ name: "range" }] }],
@@ -82,6 +83,11 @@ function groupRows(topics: Topics): readonly Row[] {
     ["OffsetDelete", "topics", { groupId: "ok-group", topics: topics({ partitions: [{}] }) }],
     ["DeleteGroups", "groups", { groupsNames: ["ok-unused", "other-group"] }],
     ["ShareGroupDescribe", "groups", { groupIds: GROUPS }],
+    ["ShareGroupHeartbeat", "one topic", { ...shared, memberEpoch: 5, subscribedTopicNames: ["ok-topic"] }],
+    ["ShareGroupHeartbeat", "two topics", { ...shared, memberEpoch: 5, subscribedTopicNames: ["ok-topic", "other-topic"] }],
+    ["ShareFetch", "no session", { ...shared, shareSessionEpoch: 5 }],
+    ["ShareAcknowledge", "no session", { ...shared, shareSessionEpoch: 5 }],
+    ["AlterShareGroupOffsets", "consumer group", { groupId: "ok-group", topics: topics({ partitions: [{}] }, ["ok-topic"]) }],
     ["StreamsGroupDescribe", "groups", { groupIds: GROUPS }],
     ["DescribeShareGroupOffsets", "topics", offsetsOf(topics({ partitions: [0] }))],
     ["DeleteShareGroupOffsets", "topics", { groupId: "ok-unused", topics: topics({}, ["ok-topic"]) }],

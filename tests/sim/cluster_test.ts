@@ -80,6 +80,15 @@ test("the tier registry compacts the schemas and violates no invariant", async (
   }
 }, 60_000);
 
+test("the tier queues accepts, releases and buries records, and violates no invariant", async () => {
+  const queues = await TIERS.queues!();
+  const results = Array.from({ length: seedCount(6, 3) }, (_, at) => queues.run(queues.plan(at + 1)));
+  expect(results.map(({ violation }) => violation)).toEqual(results.map(() => null));
+  for (const name of ["accept.ok", "release.ok", "deadLetters"]) {
+    expect([name, results.some(({ counts }) => name in counts)]).toEqual([name, true]);
+  }
+}, 60_000);
+
 test("the tier transfer compares copies after refusals and old disks, and violates no invariant", async () => {
   const transfer = await TIERS.transfer!();
   const results = Array.from({ length: seedCount(10, 4) }, (_, at) => transfer.run(transfer.plan(at + 1)));

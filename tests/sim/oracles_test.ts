@@ -20,6 +20,7 @@ import { withUncleanElections } from "../../lib/sim/cluster/unclean_elections.ts
 import { returnedKeys } from "../../lib/sim/oracles/deleted_keys.ts";
 import { judge, ORACLES } from "../../lib/sim/oracles/mod.ts";
 import { consumerWaits, producerWaits } from "../../lib/sim/oracles/waits.ts";
+import { queueCases } from "./queue_histories.ts";
 import { schemaCases } from "./schema_histories.ts";
 
 /** Builds a history in which each operation is invoked when the previous one completes, unless it has its own times. */
@@ -120,6 +121,7 @@ interface Cases {
 
 const CASES: Readonly<Record<string, Cases>> = {
   ...schemaCases(history),
+  ...queueCases(history),
   "lost-write": {
     valid: {
       "acknowledged and found": history(produced("a", 0), produced("b", 1), finalRead(["a", "b"])),

@@ -25,6 +25,7 @@ const LISTS = [
   "access",
   "upgrade",
   "registry",
+  "queues",
   "transfer",
   "balance",
   "nodes",

@@ -54,6 +54,11 @@ export class Peer {
     return reply;
   }
 
+  /** Records a response that arrived on another connection, or a value derived from responses. */
+  record(label: string, reply: unknown): void {
+    this.steps.push({ label, reply: this.#withPlaceholders(reply, "", []) });
+  }
+
   /** Sends all requests in one write, and records their responses. Requests with `acks: 0` have none. */
   async pipeline(what: string, requests: readonly PipelinedRequest[]): Promise<void> {
     const answered = requests.flatMap(([api, version, request], at) =>
@@ -133,12 +138,13 @@ export class Peer {
         return value === ZERO_UUID ? "zero" : this.#names.get(String(value)) ?? "<topic id>";
       case "memberId":
       case "leader":
-        return value === "" ? "" : this.#placeholder("member", value);
+        return value === "" || value === null ? value : this.#placeholder("member", value);
       case "producerId":
         return value === -1 || value === 4242 ? value : this.#placeholder("producer", value);
       case "sessionId":
         return value === 0 ? 0 : this.#placeholder("session", value);
       case "errorMessage":
+      case "acknowledgeErrorMessage":
       case "batchIndexErrorMessage":
       case "documentation":
         return value === null || value === "" ? value : "<text>";

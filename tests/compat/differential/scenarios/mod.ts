@@ -5,6 +5,8 @@ import * as data from "./data.ts";
 import * as groups from "./groups.ts";
 import * as requestOrder from "./request_order.ts";
 import * as settingValues from "./setting_values.ts";
+import * as shareGroups from "./share_groups.ts";
+import * as shareRecords from "./share_records.ts";
 import * as topics from "./topics.ts";
 import * as transactions from "./transactions.ts";
 import * as unusedFeatures from "./unused_features.ts";
@@ -20,4 +22,6 @@ export const scenarios = {
   ...transactions.scenarios,
   ...unusedFeatures.scenarios,
   ...requestOrder.scenarios,
+  ...shareGroups.scenarios,
+  ...shareRecords.scenarios,
 };

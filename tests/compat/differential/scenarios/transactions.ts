@@ -36,14 +36,14 @@ export async function transactionsReady(peer: Peer): Promise<void> {
 }
 
 /** Waits until all partitions have the marker. Apache Kafka refuses the next request until then. */
-async function ended(peer: Peer, { transactionalId }: Producer): Promise<void> {
+export async function ended(peer: Peer, { transactionalId }: Producer): Promise<void> {
   await until(peer.bootstrap, "the transaction has ended", async (other) => {
     const found: Reply = await other.ask("", DescribeTransactions, 0, { transactionalIds: [transactionalId] });
     return !String(found?.transactionStates[0].transactionState).startsWith("Prepare");
   });
 }
 
-async function started(peer: Peer, transactionalId: string, version: number): Promise<Producer> {
+export async function started(peer: Peer, transactionalId: string, version: number): Promise<Producer> {
   const request = { transactionalId, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 };
   const { producerId, producerEpoch }: Reply = await peer.ask("start", InitProducerId, version, request);
   return { transactionalId, producerId, producerEpoch };

@@ -16,6 +16,7 @@ const notServed: Readonly<Record<string, string>> = {};
  */
 const COUNTS_OTHER_RECORDS = "Test848RegexBrokerResolves";
 const ATTEMPTS_MAX = 5;
+const SHARE_TESTS = "TestShareGroup";
 
 let broker: BrokerUnderTest;
 let folder: string;
@@ -65,5 +66,8 @@ test(`franz-go ${version} passes its own suite`, async () => {
   console.log(`franz-go: ${ended("pass").length} passed, ${failed.length} failed, skipped by themselves: ${ended("skip").join(", ")}`);
   for (const [name, reason] of Object.entries(notServed)) console.log(`left out: ${name}: ${reason}`);
   if (failed.length > 0) throw new Error(`Failed: ${failed.join(", ")}\n${output.join("\n")}`);
+  // These tests skip themselves if the broker lacks a version of ShareFetch or ShareAcknowledge.
+  expect(events.filter((e) => e.Action === "skip" && e.Test?.startsWith(SHARE_TESTS)).map((e) => e.Test)).toEqual([]);
+  expect(ended("pass").filter((name) => name.startsWith(SHARE_TESTS))).not.toEqual([]);
   expect(ended("pass").length, stdout.slice(-2000) + stderr.slice(-2000)).toBeGreaterThan(100);
 }, 600_000);

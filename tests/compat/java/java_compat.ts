@@ -4,14 +4,17 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
+import { linesUntil } from "../../support/lines.ts";
 import { type BrokerUnderTest, fresh, startBroker, testsCluster } from "../support/broker.ts";
-import { javaTools } from "../support/install.ts";
+import { compileJava, javaTools } from "../support/install.ts";
 import { mustRun, run, type RunOptions } from "../support/process.ts";
 
 const classes = {
   topics: "org.apache.kafka.tools.TopicCommand",
   configs: "org.apache.kafka.tools.ConfigCommand",
   groups: "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+  shareGroups: "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
+  shareConsumer: "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
   offsets: "org.apache.kafka.tools.GetOffsetShell",
   producer: "org.apache.kafka.tools.ConsoleProducer",
   consumer: "org.apache.kafka.tools.consumer.ConsoleConsumer",
@@ -154,6 +157,33 @@ scenario("ConsumerGroupCommand lists, describes, resets and deletes a group", as
   await tool("groups", ["--delete-offsets", "--group", group, "--topic", topic]);
   await tool("groups", ["--delete", "--group", group]);
   expect((await tool("groups", ["--list"])).stdout).not.toContain(group);
+});
+
+scenario("KafkaShareConsumer acknowledges implicitly and explicitly, keeps to a record limit and renews locks", async () => {
+  const compiled = await compileJava(join(import.meta.dir, "ShareGroups.java"), scratch, classPath);
+  await mustRun(["java", "-Xmx256m", ...QUICK_START, "-cp", compiled, "ShareGroups"], {
+    env: { BOOTSTRAP: broker.bootstrap },
+    timeoutMs: 120_000,
+  });
+});
+
+scenario("ShareGroupCommand lists, describes, resets and deletes a group", async () => {
+  const topic = fresh("java-queue");
+  const group = fresh("g");
+  const groups = async (...flags: readonly string[]) => (await tool("shareGroups", ["--group", group, ...flags])).stdout;
+  await tool("producer", ["--topic", topic], { stdin: "a\nb\nc\n" });
+  await groups("--reset-offsets", "--topic", topic, "--to-offset", "1", "--execute");
+  // The columns end with the leader epoch, the start offset and the lag.
+  expect(await groups("--describe", "--verbose")).toMatch(new RegExp(`${group}\\s+${topic}\\s+0\\s+\\d+\\s+1\\s+2`));
+  {
+    await using worker = Bun.spawn(command("shareConsumer", ["--topic", topic, "--group", group]), { stdin: "ignore", stderr: "ignore" });
+    expect((await linesUntil(worker.stdout, /^c$/)).text).toBe("b\nc\n");
+    expect(await groups("--describe", "--members")).toContain(`${topic}:0`);
+  }
+  expect(await groups("--describe", "--state")).toMatch(/Empty/);
+  expect((await tool("shareGroups", ["--list"])).stdout).toContain(group);
+  expect(await groups("--delete-offsets", "--topic", topic)).toMatch(new RegExp(`${topic}\\s+Successful`));
+  expect(await groups("--delete")).toMatch(/was successful/);
 });
 
 scenario("ProducerPerformance sends 50,000 records with acks=all, idempotently", async () => {

@@ -20,6 +20,7 @@ runScenarios({
     errors: "is told of unknown topics, too large records, bad configs and offsets out of range",
     transactions: "consumes, transforms and produces in transactions, and repeats those that it aborts",
     fencing: "cannot commit a transaction after a newer producer has the same transactional id",
+    share: "accepts, releases and rejects records in a share group",
   },
   async prepare() {
     return { command: [await python("librdkafka"), join(import.meta.dir, "scenarios.py")] };

@@ -5,7 +5,10 @@ import sys
 import time
 import uuid
 
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicCollection, TopicPartition
+from confluent_kafka import (
+    AcknowledgeType, Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, ShareConsumer, TopicCollection,
+    TopicPartition,
+)
 from confluent_kafka.admin import (
     AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic, OffsetSpec, ResourceType,
 )
@@ -313,8 +316,42 @@ def fencing():
     assert values(topic, 1) == ["from the newer instance"]
 
 
+def share():
+    topic, group = create("share", 2), unique("workers")
+    earliest = ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=AlterConfigOpType.SET)
+    for done in admin.incremental_alter_configs([ConfigResource(ResourceType.GROUP, group, incremental_configs=[earliest])]).values():
+        done.result(30)
+
+    def work(mode, count, handle):
+        """Returns the values and delivery counts of the next records."""
+        worker = ShareConsumer({"bootstrap.servers": BOOTSTRAP, "group.id": group, "share.acknowledgement.mode": mode})
+        worker.subscribe([topic])
+        got, end = [], time.monotonic() + 40
+        while len(got) < count:
+            assert time.monotonic() < end, f"only {got} in 40 s"
+            for message in worker.poll(0.05):
+                assert message.error() is None, message.error()
+                got.append((message.value().decode(), message.delivery_count()))
+                handle(worker, message)
+            errors = worker.commit_sync(30)
+            assert not any(errors.values()), errors
+        worker.close()
+        return sorted(got)
+
+    def acknowledge(worker, message):
+        first = {b"flaky": AcknowledgeType.RELEASE, b"bad": AcknowledgeType.REJECT}.get(message.value(), AcknowledgeType.ACCEPT)
+        worker.acknowledge(message, first if message.delivery_count() == 1 else AcknowledgeType.ACCEPT)
+
+    produce(topic, [{"value": "a", "partition": 0}, {"value": "b", "partition": 1}])
+    got = work("implicit", 2, lambda worker, message: None)
+    assert got == [("a", 1), ("b", 1)], got
+    produce(topic, [{"value": value, "partition": 0} for value in ["bad", "flaky", "good"]])
+    got = work("explicit", 4, acknowledge)
+    assert got == [("bad", 1), ("flaky", 1), ("flaky", 2), ("good", 1)], got
+
+
 scenarios = {
     "codecs": codecs, "headers": headers, "acks": acks, "groups": groups, "admin": admin_calls, "offsets": offsets, "errors": errors,
-    "transactions": transactions, "fencing": fencing,
+    "transactions": transactions, "fencing": fencing, "share": share,
 }
 scenarios[sys.argv[1]]()

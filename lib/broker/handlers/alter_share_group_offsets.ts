@@ -8,6 +8,7 @@ import {
   type AlterShareGroupOffsetsRequest,
   type AlterShareGroupOffsetsResponse,
   errorCode,
+  kafkaError,
   type KafkaErrorName,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
@@ -34,7 +35,8 @@ export const alterShareGroupOffsets = handler<AlterShareGroupOffsetsRequest, Alt
           : startOffset < 0
           ? "OFFSET_OUT_OF_RANGE"
           : "NONE";
-        return { partitionIndex, startOffset, errorCode: errorCode(denied ?? problem) };
+        const error = denied ?? problem;
+        return { partitionIndex, startOffset, errorCode: errorCode(error), errorMessage: error === "NONE" ? null : kafkaError(error).text };
       });
       return { topicName, topicId: topic?.topicId ?? ZERO_UUID, partitions: rows };
     });

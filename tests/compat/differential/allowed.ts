@@ -16,11 +16,13 @@ const ERROR_TEXT = "docs/decisions/14_answers_unlike_kafkas.md: Barnabas explain
 const SETTINGS = "docs/decisions/07_settings.md";
 const GROUPS = "docs/decisions/13_groups_and_features.md";
 const UNLIKE = "docs/decisions/14_answers_unlike_kafkas.md";
+const SHARE = "docs/decisions/84_share_groups.md";
+/** Ends of the names of the group settings that accept more values than in Kafka. */
+const WIDER = "(delivery.count.limit|partition.max.record.locks|record.lock.duration.ms)";
 const KAFKA_FAILS = "Kafka has an internal error (UNKNOWN_SERVER_ERROR, or no response)";
 
 /** API keys that only Kafka lists in ApiVersions. */
 const NOT_SERVED: readonly (readonly [keys: readonly number[], feature: string])[] = [
-  [[76, 78, 79, 91], "members and offsets of share groups"],
   [[83, 84, 85, 86, 87], "state of share groups, requested only by brokers"],
   [[88, 93], "members and topologies of streams groups"],
   [[94], "UnregisterController, because UnregisterBroker removes any node"],
@@ -37,7 +39,7 @@ export const ALLOWED: readonly Allowed[] = [
   { where: /^ApiVersions .* (supported|finalized)Features .*barnabas\.version$/, reason: "docs/decisions/59_version_level.md" },
   {
     where: /^FindCoordinator .*: share/,
-    reason: "share groups are not supported",
+    reason: `${SHARE}: there is no share coordinator`,
   },
   { where: /^ListConfigResources .*types (4,)?8/, reason: `${UNLIKE}: there are no configurable loggers` },
   {
@@ -194,7 +196,7 @@ export const ALLOWED: readonly Allowed[] = [
   {
     where: /^ElectLeaders .*: all .* __share_group_state$/,
     barnabas: ABSENT,
-    reason: "share groups are not supported",
+    reason: `${SHARE}: there is no share coordinator`,
   },
   { where: /^(Consumer|Share|Streams)GroupDescribe .*: empty id .* errorMessage$/, kafka: NOTHING, reason: ERROR_TEXT },
 
@@ -278,6 +280,79 @@ export const ALLOWED: readonly Allowed[] = [
     where: /^DeleteGroups .*what nobody joined/,
     reason: `${UNLIKE}: a join that only requested a member id creates no group`,
   },
+
+  // ── share groups ──
+  {
+    where: /^DescribeConfigs .* configs share\.(delayed\.delivery\.enable|partition\.max\.waiting\.records|retry\.backoff\S+)$/,
+    kafka: ABSENT,
+    reason: `${SHARE}: Kafka has no back-off and no delay`,
+  },
+  {
+    where: new RegExp(`^DescribeConfigs .*: broker.* group\\.share\\.(max\\.(size|share\\.sessions)|(min|max)\\.${WIDER}) value$`),
+    reason: `${UNLIKE}: share groups have wider limits`,
+  },
+  {
+    where: new RegExp(`^IncrementalAlterConfigs .*: share\\.${WIDER} responses 32:value "[ +]?\\d+ ?" errorCode$`),
+    kafka: /^40$/,
+    barnabas: /^0$/,
+    reason: `${UNLIKE}: share groups have wider limits`,
+  },
+  {
+    where: /^Share(GroupHeartbeat|Fetch|Acknowledge) .* (e|acknowledgeE)rrorMessage$/,
+    kafka: NOTHING,
+    barnabas: TEXT,
+    reason: ERROR_TEXT,
+  },
+  {
+    where: /^ShareGroup(Heartbeat|Describe) .* (member|group|assignment)Epoch$/,
+    barnabas: /^\d+$/,
+    reason: "an assignment needs no epoch of its own, and a member keeps its epoch until its assignment changes",
+  },
+  {
+    where: /^ShareGroupHeartbeat v1: first .* assignment topicPartitions <id of (workers|more-work)>$/,
+    kafka: ABSENT,
+    reason: `${SHARE}: the first response has the partitions`,
+  },
+  { where: /^ShareGroupDescribe v1: another subscription .* subscribedTopicNames \[\d\]$/, reason: "Kafka has the order of a hash set" },
+  {
+    where: /^DescribeShareGroupOffsets v1: starts at the end .* (startOffset|lag)$/,
+    kafka: /^-1$/,
+    barnabas: /^[03]$/,
+    reason: `${SHARE}: the start offset is fixed when the first member joins`,
+  },
+  {
+    where: /^DescribeShareGroupOffsets v1: \S+, (at the end|after (the|all)|beyond the limit).* startOffset$/,
+    reason: `${UNLIKE}: the start offset includes the last acknowledgement`,
+  },
+  { where: /^DescribeShareGroupOffsets v1: beyond the end .* lag$/, barnabas: /^0$/, reason: `${UNLIKE}: a lag is never negative` },
+  {
+    where: /^ShareFetch .* responses <id of \S+>$/,
+    kafka: ABSENT,
+    barnabas: /"errorCode":0,.*"acknowledgeErrorCode":0,.*"acquiredRecords":\[\]/,
+    reason: `${UNLIKE}: each partition of the request has a row`,
+  },
+  { where: /^Share(Fetch|Acknowledge) .*, empty group errorCode$/, barnabas: /^42$/, reason: `${UNLIKE}: a group needs an id` },
+  {
+    where: /^Share(Fetch|Acknowledge) .* beyond the end .*rrorCode$/,
+    kafka: /^42$/,
+    barnabas: /^121$/,
+    reason: `${UNLIKE}: one error for all records that the member does not hold`,
+  },
+  { where: /^ShareFetch .*, (unknown group|acquire mode 9) .*errorCode$/, kafka: /^-1$/, reason: KAFKA_FAILS },
+  {
+    where: /^ShareFetch v2: modes, (exactly 4|ranges of 5).* acquiredRecords (\[0\] lastOffset|\[1\])$/,
+    reason: `${UNLIKE}: neighbouring records with the same delivery count are one range`,
+  },
+  {
+    where: /^ShareFetch v2: locks, behind one slow record /,
+    kafka: /^(""|absent)$/,
+    reason: `${SHARE}: the limit counts records, not distance`,
+  },
+  {
+    where: /^ShareFetch v2: read-(un)?committed, .* (records|acquiredRecords .*)$/,
+    reason: `${UNLIKE}: markers and aborted batches are not sent`,
+  },
+  { where: /^Dead letters: .* headers trace$/, kafka: ABSENT, reason: `${UNLIKE}: a dead letter keeps the headers of its record` },
 ];
 
 /** API versions for which the tests cannot get a successful response, or cannot get an error. All others are tested with both. */
@@ -291,7 +366,7 @@ export const ONE_SIDED: readonly (readonly [where: RegExp, reason: string])[] = 
     /^(DescribeAcls|(Create|Renew|Expire|Describe)DelegationToken|(Add|Remove)RaftVoter) v\d succeeded$/,
     "the default configuration does not support it",
   ],
-  [/^(UnregisterBroker|DeleteShareGroupOffsets) v0 succeeded$/, "there is no other broker to remove, and no share group"],
+  [/^UnregisterBroker v0 succeeded$/, "there is no other broker to remove"],
   [/^(ListPartitionReassignments|ListTransactions|DescribeShareGroupOffsets) v\d failed$/, "unknown names are left out of the response"],
   [/^OffsetFetch v[1-9] failed$/, "unknown topics have no offset, and topic ids exist only since v10"],
 ];
@@ -316,6 +391,7 @@ export const ORDERLESS: readonly Orderless[] = [
   { where: /^CreatePartitions .* results order$/, reason: "topics that fail validation, then the others" },
   { where: /^(JoinGroup|DescribeGroups) .* members order$/, reason: "a hash map of random ids" },
   { where: /^(DescribeGroups|DeleteGroups|ListGroups) .* (groups|results) order$/, reason: "grouped by coordinator, each with a hash map" },
+  { where: /^ShareGroupDescribe .* members order$/, reason: "a hash map" },
   { where: /^ApiVersions .*Features order$/, reason: "a hash map" },
   { where: /^(AddPartitionsToTxn|TxnOffsetCommit) .* order$/, reason: "failed partitions, then the others" },
   { where: /^DescribeTransactions .* topics order$/, reason: "a hash map" },

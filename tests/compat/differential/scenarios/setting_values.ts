@@ -56,7 +56,7 @@ async function settingValues(peer: Peer): Promise<void> {
     });
   }
   for (const [resourceType, settings] of [[32, groupSettings], [16, clientMetricsSettings]] as const) {
-    for (const setting of settings as readonly Setting[]) {
+    for (const setting of (settings as readonly Setting[]).filter(({ own }) => !own)) {
       await peer.ask(setting.name, IncrementalAlterConfigs, 1, {
         resources: valuesOf(setting).map((value) => ({
           resourceType,

@@ -51,11 +51,9 @@ async function assigned(peer: Peer, groupId: string, memberId: string, count: nu
   await until(peer.bootstrap, `"${memberId}" has ${count} partitions`, async (other) => {
     const { groups: [group] } = await other.ask("", ShareGroupDescribe, 1, describing(groupId));
     const member = group.members.find((one: Reply) => one.memberId === memberId);
-    memberEpoch = member.memberEpoch;
-    const partitions = member.assignment.topicPartitions.flatMap((topic: Reply) => topic.partitions);
-    if (partitions.length === count && memberEpoch === group.groupEpoch) return true;
-    await other.ask("", ShareGroupHeartbeat, 1, { groupId, memberId, memberEpoch });
-    return false;
+    ({ memberEpoch } = await other.ask("", ShareGroupHeartbeat, 1, { groupId, memberId, memberEpoch: member.memberEpoch }));
+    return memberEpoch === member.memberEpoch &&
+      member.assignment.topicPartitions.flatMap((topic: Reply) => topic.partitions).length === count;
   });
   return { groupId, memberId, memberEpoch };
 }

@@ -92,7 +92,7 @@ async function invalidRequests(peer: Peer): Promise<void> {
   await b.poll("unknown topic", { shareSessionEpoch: 0, topics: b.topics([], 0, FOREIGN_ID) });
   await b.poll("unknown partition", { shareSessionEpoch: 0, topics: b.topics([], 9) });
   await b.poll("no topics", { shareSessionEpoch: 0, topics: [] });
-  await b.poll("unknown group", { shareSessionEpoch: 0, groupId: "never-joined", maxWaitMs: 4_000 });
+  await b.poll("unknown group", { shareSessionEpoch: 0, groupId: "never-joined" });
   await b.poll("acquire mode 9", { shareSessionEpoch: 0, shareAcquireMode: 9 });
 }
 
@@ -221,6 +221,9 @@ async function isolation(peer: Peer): Promise<void> {
     using a = await Worker.connect(queue, "a");
     const { responses } = await a.fetch("aborted, committed and open");
     const acquired: readonly Reply[] = responses[0].partitions[0].acquiredRecords;
+    // The ranges differ from Kafka's only in the markers.
+    const isAcquired = (offset: number) => acquired.some(({ firstOffset, lastOffset }) => firstOffset <= offset && offset <= lastOffset);
+    peer.record(`Acquired records: ${level}`, [0, 1, 2, 4, 5, 7, 8].filter(isAcquired).join());
     await a.acknowledge("all", acquired.map(({ firstOffset, lastOffset }) => range(firstOffset, lastOffset, "accept")));
     await offsetsAtLag(queue, "after all", level === "read_committed" ? 2 : 0);
   }

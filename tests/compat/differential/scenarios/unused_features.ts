@@ -1,4 +1,4 @@
-/** Admin requests for features that a plain installation does not use: ACLs, quotas, reassignments, transactions, share groups and others. */
+/** Admin requests for features that a plain installation does not use: ACLs, quotas, reassignments, transactions, streams groups and others. */
 import {
   AddRaftVoter,
   AlterClientQuotas,

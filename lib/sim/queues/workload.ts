@@ -13,7 +13,7 @@ import { type Budget, runClients } from "../workloads/run_clients.ts";
 import { createTopic, partitionsOf } from "../workloads/set_up.ts";
 import type { Workload, WorkloadContext } from "../workloads/types.ts";
 import { recordIdIn, valueOf } from "../workloads/values.ts";
-import { GROUP, TOPIC, Worker } from "./worker.ts";
+import { GROUP, ShareMember, TOPIC } from "./share_member.ts";
 
 /** The workloads whose topic the group can read. Each has the name of its topic. */
 export const SOURCES = ["log", "retention", "transactions"] as const;
@@ -65,7 +65,7 @@ export const queues: Workload = {
       }),
       runClients(context, "queue-producer", produce, { clients: 1, restarts: NO_RESTARTS }),
       runClients(context, "queue-worker", async (client, budget) => {
-        while (budget.left > 0) await new Worker(client, topicsOf(context), false).run(() => budget.left-- > 0);
+        while (budget.left > 0) await new ShareMember(client, topicsOf(context), false).run(() => budget.left-- > 0);
       }),
       knob(context, "resetAfterMs") > 0 && runClient(context, "queue-admin", reset),
     ]);
@@ -76,7 +76,7 @@ export const queues: Workload = {
       await readAllRecords(client, partitionsOf(TOPIC, PARTITIONS), reader);
       do {
         let left = 10;
-        await new Worker(client, topicsOf(context), true).run(() => left-- > 0);
+        await new ShareMember(client, topicsOf(context), true).run(() => left-- > 0);
       } while (!await isDrained(client));
       for (const topic of topicsOf(context)) client.observe((invocation) => ({ ...invocation, kind: "queueDrained", topic }));
       await readDeadLetters(client);

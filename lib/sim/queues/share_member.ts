@@ -35,7 +35,7 @@ interface Place {
 type Held = Place & { readonly offset: number };
 type Fetched = Infer<typeof ShareFetch.response>["responses"][number]["partitions"][number];
 
-export class Worker {
+export class ShareMember {
   readonly #client: Client;
   readonly #topics: readonly string[];
   readonly #acceptsAll: boolean;
@@ -85,7 +85,7 @@ export class Worker {
     const { draws, context } = this.#client;
     if (knob(context, "resetAfterMs") === 0 && draws.chance(0.2)) await this.#heartbeat();
     if (this.#held.length > 0 && draws.chance(0.5)) await this.#acknowledge(false);
-    else await this.#fetch();
+    else await this.#acquire();
     if (this.#acceptsAll) return;
     await this.#client.sleep(draws.float() * 2 * (draws.chance(0.05) ? knob(context, "lockMs") : knob(context, "pauseMs")));
   }
@@ -104,7 +104,7 @@ export class Worker {
     if (reply?.errorCode === 0) this.#client.context.count("heartbeats");
   }
 
-  async #fetch(): Promise<void> {
+  async #acquire(): Promise<void> {
     const { draws, world } = this.#client;
     const invokedAt = world.now;
     const { topics, complete } = this.#acknowledgements(false);

@@ -2,7 +2,7 @@
  * Workers of one share group accept, release, reject and renew records, are slow, and lose their connections. At the end, one worker accepts
  * what is left, and the dead letters are read.
  */
-import { KafkaError, openAdmin, openCluster, openConsumer, openProducer } from "../../client/mod.ts";
+import { KafkaError, openAdmin, openCluster, openConsumer, openProducer, openWorker } from "../../client/mod.ts";
 import { AlterShareGroupOffsets, DEAD_LETTER_HEADERS, DescribeShareGroupOffsets } from "../../protocol/mod.ts";
 import { FIRST_WALL_MS } from "../machine.ts";
 import { namedOracles } from "../oracles/mod.ts";
@@ -67,7 +67,9 @@ export const queues: Workload = {
       runClients(context, "queue-worker", async (client, budget) => {
         while (budget.left > 0) await new ShareMember(client, topicsOf(context), false).run(() => budget.left-- > 0);
       }),
-      knob(context, "resetAfterMs") > 0 && runClient(context, "queue-admin", reset),
+      knob(context, "resetAfterMs") > 0
+        ? runClient(context, "queue-admin", reset)
+        : runClients(context, "queue-library", work, { clients: 1 }),
     ]);
   },
 
@@ -132,6 +134,28 @@ async function produce(client: Client, budget: Budget): Promise<void> {
     await client.sleep(draws.float() * 5 * knob(context, "pauseMs"));
   }
 }
+
+/** Runs the worker of the client library for a while. It does not report its confirmations, so their outcome counts as unknown. */
+async function work(client: Client): Promise<void> {
+  const { context, draws, world } = client;
+  const startedAt = world.now;
+  const member = client.nextReaderName();
+  const options = { ...patientOptions(context), groupId: GROUP, topics: [TOPIC], concurrency: atLeastOne(draws.skewed(1, 20)) };
+  const onError = (error: unknown) => error instanceof KafkaError || error instanceof JobFailed || world.fail(`${member}: ${error}`);
+  const worker = openWorker(client.io, options, async (job) => {
+    const place = { topic: job.topic, partition: job.partition, offset: job.offset, member };
+    const dueAt = knob(context, "delayMs") > 0 ? Number(job.timestamp) - FIRST_WALL_MS : 0;
+    client.observe((invocation) => ({ ...invocation, ...place, kind: "delivered", recordId: recordIdIn(job), dueAt }), startedAt);
+    context.count("jobs");
+    await client.sleep(draws.skewed(1, 2 * knob(context, "lockMs")));
+    if (draws.chance(knob(context, "failShare"))) throw new JobFailed();
+    client.observe((invocation) => ({ ...invocation, ...place, kind: "acknowledged", type: "accept", backoffMs: 0, outcome: "unknown" }));
+  }, { onError });
+  await worker.start().then(() => client.sleep(draws.between(0, 8_000)), ignoreKafkaError);
+  await worker.close();
+}
+
+class JobFailed extends Error {}
 
 function ignoreKafkaError(error: unknown): null {
   if (error instanceof KafkaError) return null;

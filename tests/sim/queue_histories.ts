@@ -1,5 +1,5 @@
 /** Valid and invalid histories for the oracles of share groups. */
-import type { Acknowledged, Delivered, FinalRead, HistoryEvent } from "../../lib/sim/history.ts";
+import type { Acknowledged, Delivered, FinalRead, HistoryEvent, Produced } from "../../lib/sim/history.ts";
 
 const job = { client: "c1", invokedAt: -1, completedAt: -1, topic: "t", partition: 0, offset: 0 };
 const got: Delivered = { ...job, kind: "delivered", member: "a", recordId: "r", dueAt: 0 };
@@ -7,6 +7,7 @@ const otherGot: Delivered = { ...got, member: "b" };
 const accepted: Acknowledged = { ...job, kind: "acknowledged", member: "a", type: "accept", backoffMs: 0, outcome: "ok" };
 const released: Acknowledged = { ...accepted, type: "release" };
 const dead: HistoryEvent = { ...job, kind: "deadLetter", recordId: "r" };
+const keyed: Produced = { ...job, kind: "produced", recordId: "r", outcome: "ok", idempotent: true, key: "k" };
 const reset: HistoryEvent = { ...job, kind: "positionsReset", outcome: "ok" };
 const log: FinalRead = { kind: "finalRead", topic: "t", partition: 0, reader: "first", logStart: 0, end: 1, records: [[0, "r"]] };
 const end: readonly HistoryEvent[] = [log, { ...job, kind: "queueDrained" }];
@@ -16,9 +17,11 @@ export const queueCases = (history: (...events: HistoryEvent[]) => readonly Hist
     valid: {
       "an acceptance without an answer": history(got, { ...accepted, outcome: "unknown" }, ...end),
       "a dead letter": history(dead, ...end),
+      "a record that a later one has replaced": history(keyed, { ...keyed, recordId: "s", offset: 1 }, ...end),
     },
     invalid: {
       "a skipped record": history(...end),
+      "a skipped record that is the last of its key": history(keyed, ...end),
       "a rejection without a dead letter": history(got, { ...accepted, type: "reject" }, ...end),
       "a reset without an effect": history(got, accepted, reset, ...end),
     },

@@ -1,6 +1,6 @@
 /** Checks what a share group has delivered against the log and the acknowledgements of its members. Source: KIP-932. */
 import type { Acknowledged, History, Oracle } from "../history.ts";
-import { eventsOf, happensBefore, latestEffectAt, lossesOf, partitionName } from "./facts.ts";
+import { changesOf, eventsOf, happensBefore, latestEffectAt, lossesOf, partitionName } from "./facts.ts";
 
 interface Job {
   readonly topic: string;
@@ -22,6 +22,27 @@ function resetsOf(history: History) {
     );
 }
 
+/**
+ * Returns a function that tells whether an earlier leader may have lacked a record. Each replica applies retention and compaction on its own
+ * schedule, and a deletion that was not confirmed can be undone.
+ */
+function mayBeRemoved(history: History): (job: Job, recordId: string) => boolean {
+  const { retained } = lossesOf(history);
+  const deletions = changesOf(history, "deleteRecords").filter(({ outcome }) => outcome === "unknown");
+  const keyed = eventsOf(history, "produced").filter(({ key, outcome }) => key !== undefined && outcome !== "failed");
+  return (job, recordId) => {
+    const own = keyed.find((one) => one.recordId === recordId);
+    const isReplaced = own !== undefined && (own.isTombstone === true ||
+      keyed.some((one) =>
+        one !== own && one.key === own.key && partitionName(one) === partitionName(own) && (one.offset === -1 || one.offset > job.offset)
+      ));
+    const isDeleted = deletions.some((one) =>
+      partitionName(one) === partitionName(job) && (one.detail === "-1" || job.offset < Number(one.detail))
+    );
+    return retained.has(job.topic) || isReplaced || isDeleted;
+  };
+}
+
 /** Each record that is still in the log at the end was accepted after the last reset, or has a dead letter. */
 export const lostJobs: Oracle = (history) => {
   const topics = new Set(eventsOf(history, "queueDrained").map(({ topic }) => topic));
@@ -32,11 +53,14 @@ export const lostJobs: Oracle = (history) => {
     ),
   );
   const dead = byJob(eventsOf(history, "deadLetter"));
-  // The first read runs beside the end of the other workloads. Retention may delete a record after it.
+  const isRemoved = mayBeRemoved(history);
   const reads = new Map(eventsOf(history, "finalRead").map((read) => [partitionName(read), read]));
   return [...reads.values()].filter(({ topic }) => topics.has(topic)).flatMap((read) =>
-    read.records.map(([offset]) => jobName({ ...read, offset })).filter((name) => !accepted.has(name) && !dead.has(name))
-      .map((name) => `${name} was neither accepted nor written to the dead-letter topic`)
+    read.records.flatMap(([offset, recordId]) => {
+      const name = jobName({ ...read, offset });
+      const isExplained = accepted.has(name) || dead.has(name) || isRemoved({ ...read, offset }, recordId);
+      return isExplained ? [] : [`${name} was neither accepted nor written to the dead-letter topic`];
+    })
   );
 };
 

@@ -15,7 +15,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   upgrade: [],
   elastic: [1798525070508, 1798545916910, 1798525070483, 7000098, 1798519349306, 1798577194154, 1798588843134],
   registry: [5060],
-  queues: [],
+  queues: [37, 40],
   transfer: [44, 1798550524078, 1798553810023],
   handover: [1000004, 1798583083724],
   failover: [1798274987121, 1798318801380, 5271],

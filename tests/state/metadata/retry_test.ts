@@ -223,3 +223,14 @@ test("registerBroker removes eligible leader replicas that block writes after a 
   run(state, { kind: "registerBroker", broker: { id: nodeId(3), rack: null, endpoints: [] } });
   expect(partition()).toMatchObject({ leader: 1, isr: [1], elr: [], partitionEpoch: 1 });
 });
+
+test("registerBroker removes a replica with a shorter log from the ISR, even if the longer one has left it, unless it is the last", () => {
+  const state = threeBrokers();
+  run(state, create("a", id(1), [1, 2, 3]));
+  const restart = (broker: number, longerOn: number) => {
+    const shorterLogs = [{ topicId: id(1), partition: 0, longerOn: nodeId(longerOn) }];
+    run(state, { kind: "registerBroker", broker: { id: nodeId(broker), rack: null, endpoints: [], shorterLogs } });
+    return state.topics.get("a")!.partitions[0]!.isr as readonly number[];
+  };
+  expect([restart(2, 3), restart(1, 2), restart(3, 2)]).toEqual([[1, 3], [3], [3]]);
+});

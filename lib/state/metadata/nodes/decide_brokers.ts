@@ -40,7 +40,8 @@ export function registerBroker(
   const changed = changePartitions(state, (partition, topic) => {
     const minInSync = minInSyncOf(state, topic.configs, rules);
     const longer = longerOn.size === 0 ? undefined : longerOn.get(`${topic.topicId}/${partition.partition}`);
-    const lacksRecords = hasLostData || longer !== undefined && mayLead(partition, longer);
+    // The broker names only the first longer log. That replica may have left the ISR since, because a third one has still more records.
+    const lacksRecords = hasLostData || longer !== undefined && (mayLead(partition, longer) || partition.isr.some(isOther));
     let next = partition;
     if (lacksRecords) next = electLeader(forgetReplica(next, broker.id, minInSync), isOther, minInSync);
     else if (next.replicas.length > 1 && next.leader === broker.id) next = electLeader(next, isOther, minInSync);

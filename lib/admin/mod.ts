@@ -137,18 +137,20 @@ async function listen(
   answer: (request: Request, env: RequestEnv) => Promise<Response>,
 ): Promise<Omit<AdminNode, "serve">> {
   const requests = new RequestsInProgress(io);
+  const limits = limitsOf(io, memoryBytes);
   const listener = await io.net.listenHttp(
     address,
-    (request, remote, session) => {
+    (request, remote, session, closed) => {
       const principal = tls === undefined ? ANONYMOUS : tls.principalOf(session!);
       if (principal === null) return new Response(`Cannot identify the client: ${unmappedSubject(session!)}\n`, { status: 403 });
+      const connection = closed && { closed, countMax: limits.connectionsMax };
       return requests.run((isLate) =>
-        answer(request, { isLate, stopping: requests.stopping, caller: { principal, remote: remote ?? NO_ADDRESS } })
+        answer(request, { isLate, stopping: requests.stopping, connection, caller: { principal, remote: remote ?? NO_ADDRESS } })
       );
     },
     deadline,
     tls && loggingFailures(tls.server, new PeerLog(io.clock)),
-    limitsOf(io, memoryBytes),
+    limits,
   );
   return {
     address: listener.address,

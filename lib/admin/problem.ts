@@ -82,6 +82,11 @@ export const HTTP_PROBLEMS = {
     title: "Too many streams",
     meaning: "The node sends as many event streams as it allows, in total or to this caller",
   },
+  "too-many-polls": {
+    status: 503,
+    title: "Too many polls",
+    meaning: "As many requests wait for records as the node allows, in total or of this caller",
+  },
   "starting": { status: 503, title: "Starting", meaning: "The node is recovering its data; `/readyz` shows when it is ready" },
   "stopping": { status: 503, title: "Stopping", meaning: "The node is stopping and has not executed the request" },
   "timed-out": { status: 504, title: "Timed out", meaning: "The request exceeded `timeoutMs`: its outcome is unknown" },

@@ -25,6 +25,8 @@ export interface RequestEnv {
   readonly isOverKafka?: true;
   /** Aborted when the node begins to stop. Absent for a forwarded request. */
   readonly stopping?: AbortSignal;
+  /** Set at the HTTP listener: the end of the connection, and the number of connections that the listener allows. */
+  readonly connection?: { readonly closed: AbortSignal; readonly countMax: number } | undefined;
   /** Returns whether the credentials of the request are still valid. Absent if it has none. */
   readonly isStillLoggedIn?: () => Promise<boolean>;
 }

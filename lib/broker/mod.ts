@@ -46,6 +46,7 @@ export type { BatchRefusals, ProducedBatch, RecordCheck } from "./produce/types.
 export { TransactionPartitions } from "./produce/transaction_partitions.ts";
 export { type ListenerTls, unmappedSubject } from "./connections/listener_tls.ts";
 export { Quotas } from "./security/quotas/quotas.ts";
+export { Throttle } from "./security/quotas/throttle.ts";
 export { topicChanges } from "./operations/topics.ts";
 export { Traffic } from "./traffic.ts";
 export { Shares } from "./share/share_groups.ts";

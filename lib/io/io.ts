@@ -192,7 +192,13 @@ export interface HttpLimits {
   readonly bufferedBytesMax: number;
 }
 
-export type HttpHandler = (request: Request, remote: Address | null, tls?: TlsSession) => Response | Promise<Response>;
+/** @param closed aborted when the connection has ended. */
+export type HttpHandler = (
+  request: Request,
+  remote: Address | null,
+  tls?: TlsSession,
+  closed?: AbortSignal,
+) => Response | Promise<Response>;
 
 // ── CPU jobs ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -375,10 +375,40 @@ export const METRICS = {
     ["group", "topic"],
     "`barnabas_group_lag_records > N and deriv(barnabas_group_lag_records[10m]) > 0`: the group falls behind",
   ),
+  queueRecords: gauge(
+    "queue_records",
+    "records",
+    "Records of a share group by state: waiting, in_progress, delayed, dying (not in the dead-letter topic yet), or dead (there, and not " +
+      "sent back). The coordinator reports them, for at most `metrics.group.lag.max` groups",
+    ["group", "state"],
+    '`barnabas_queue_records{state="dead"} > 0`: jobs have failed for good. See them with `barnabas queue dead`',
+  ),
+  queueOldest: gauge(
+    "queue_oldest_record_age_seconds",
+    "seconds",
+    "Age of the oldest record of a share group that is waiting or in progress, by its timestamp",
+    ["group"],
+    "`barnabas_queue_oldest_record_age_seconds > N` for 5 minutes: the workers are too slow, or have stopped",
+  ),
+  queueEvents: counter(
+    "queue_events_total",
+    "records",
+    "Records of share groups in the partitions that this node leads, by event: delivered, accepted, released, rejected, expired, dead",
+    ["event"],
+  ),
+  queuePartitions: gauge(
+    "queue_partitions",
+    "partitions",
+    "Pairs of a share group and a partition in memory (open), and those of them whose dead letters cannot be written (blocked), or in " +
+      "which too many records wait (full)",
+    ["state"],
+    '`barnabas_queue_partitions{state=~"blocked|full"} > 0` for 5 minutes: run `barnabas doctor`',
+  ),
+  queueSessions: gauge("queue_sessions", "sessions", "Share consumers that fetch from this node"),
   rowsOmitted: gauge(
     "metrics_rows_omitted",
     "rows",
-    "Metric rows omitted because of `metrics.topics.max` (topic) or `metrics.group.lag.max` (group_lag), or because a lag is unknown",
+    "Metric rows omitted because of `metrics.topics.max` (topic) or `metrics.group.lag.max` (group_lag, queue), or because a lag is unknown",
     ["family"],
   ),
 

@@ -8,24 +8,29 @@ setDefaultTimeout(60_000);
 
 /** The changes that need no `loses` function, each with the reason. A new operation must be here, or in `LOSSES`. */
 const LOSES_NOTHING: Readonly<Record<string, string>> = {
+  acknowledgeRecords: "finishing a record is its purpose",
   addFault: "only for tests, and off by default",
   addVoter: "adds",
   balance: "keeps the number of replicas",
   cancelBackupJob: "earlier backups stay intact",
   cancelMoves: "returns to the former replicas",
   cancelRemoval: "keeps the nodes",
+  changeGroupConfigs: "deletes no records",
   changeQuota: "only limits rates",
   clearFaults: "only for tests",
   closeSession: "the user can log in again",
   createAcls: "adds",
   createTopics: "adds",
   electLeaders: "`loseRecords` is the confirmation of an unclean election",
+  ensureQueue: "adds, and keeps the positions",
   ensureTopic: "never changes an existing topic",
   listPermissions: "changes nothing",
   openSession: "adds",
   pinTopic: "can be undone",
   produceRecords: "adds",
   raiseVersionLevel: "keeps all data",
+  receiveRecords: "only locks records",
+  redriveDeadLetters: "keeps each letter until its copy is durable",
   removeFault: "only for tests",
   removeVoter: "the node keeps its copy of the metadata",
   setPartitionCount: "adds",
@@ -45,6 +50,7 @@ const LOSSES: Readonly<Record<string, Case>> = {
   resetGroupOffsets: ["POST /groups/readers/offsets/reset", reset("latest"), "that they have not processed"],
   deleteGroupOffsets: ["DELETE /groups/readers/offsets?topic=tea", undefined, 'loses its position in 1 partition of topic "tea"'],
   deleteGroup: ["DELETE /groups/readers", undefined, 'Group "readers" loses its position in 1 partition of topic "milk"'],
+  discardDeadLetters: ["POST /queues/jobs/dead-letters/discard", {}, 'Queue "jobs" gives up 1 dead letter'],
   deleteRecords: ["DELETE /topics/tea/partitions/0/records?before=2", undefined, 'Deletes 2 records of "tea-0" (offsets 0 to 1)'],
   changeClusterConfigs: ["PATCH /cluster/configs", { set: { "log.retention.ms": 172_800_000 } }, "records older than 2 days"],
   changeBrokerConfigs: ["PATCH /brokers/2/configs", { set: { "log.retention.bytes": 2 ** 30 } }, "larger than 1 GiB"],
@@ -92,6 +98,9 @@ beforeAll(async () => {
     await succeed(`POST /topics/${name}/records`, { records: ["a", "b", "c"].map((value) => ({ value })) });
   }
   await succeed("POST /groups/readers/offsets/reset", reset("earliest"));
+  await succeed("PUT /topics/dlq.jobs", { replicas: [[1, 2]], configs: { "retention.ms": -1 } });
+  await succeed("PUT /queues/jobs", { topics: ["tea"] });
+  await succeed("POST /topics/dlq.jobs/records", { records: [{ value: "dead" }] });
   await succeed("PUT /users/bob", { password: "a long random text" });
   await succeed("POST /acls", { acls: [ACL] });
   producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers, transactionalId: "writer" });

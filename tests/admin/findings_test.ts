@@ -1,7 +1,7 @@
 /** The pure part of the diagnosis: which facts lead to which findings. */
 import { expect, test } from "bun:test";
 import { addressReport, type Probe, type ProbedAddress, probeOf } from "../../lib/admin/diagnosis/addresses.ts";
-import type { Answered, BrokerFacts, ClusterFacts, MetadataFacts } from "../../lib/admin/diagnosis/facts.ts";
+import type { Answered, BrokerFacts, ClusterFacts, MetadataFacts, QueueFacts } from "../../lib/admin/diagnosis/facts.ts";
 import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
 import { findingsOf } from "../../lib/admin/diagnosis/findings.ts";
 import { settingFacts } from "../../lib/admin/diagnosis/setting_facts.ts";
@@ -67,10 +67,18 @@ const certificate = (days: number, refusal: string | null = null) => ({
   certificates: [{ listener: "SSL", expiresAtMs: days * 86_400_000, refusal }],
 });
 
+const QUEUE = { count: 1, examples: [{ groupId: "a b", cause: "a:0" }] };
+const queues = (more: Partial<QueueFacts>) => ({
+  queues: { unusableDeadLetterTopics: NONE, failingDeadLetters: NONE, fullPartitions: NONE, ...more },
+});
+
 /** Each finding is written as its severity, its id and its nodes. */
 const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a healthy node", cluster(node(1)), []],
   ["a healthy cluster", second({}), []],
+  ["a missing dead-letter topic", second(queues({ unusableDeadLetterTopics: QUEUE })), ["warning dead-letters-blocked 2"]],
+  ["a dead letter that is too large", second(queues({ failingDeadLetters: QUEUE })), ["warning dead-letters-blocked 2"]],
+  ["a full queue", second(queues({ fullPartitions: QUEUE })), ["warning queue-full 2"]],
   ["a certificate with a month left", second(certificate(30)), []],
   ["a certificate with a week left", second(certificate(7)), ["warning certificate-expires 2"]],
   [

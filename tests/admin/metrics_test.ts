@@ -110,7 +110,9 @@ describe("/metrics", () => {
     const ofTls = ["barnabas_tls_certificate_expiry_timestamp_seconds", "barnabas_tls_reload_refused"];
     // This has rows after the first login. `scram_credentials_test.ts` tests it.
     const ofLogins = "barnabas_logins_total";
-    expect([...contract.keys()].filter((name) => !served.has(name))).toEqual([ofLogins, ...ofTls, ...ofOtherNodes]);
+    // These have rows for each share group. `queues_test.ts` tests them.
+    const ofQueues = ["barnabas_queue_records", "barnabas_queue_oldest_record_age_seconds"];
+    expect([...contract.keys()].filter((name) => !served.has(name))).toEqual([ofLogins, ...ofTls, ...ofOtherNodes, ...ofQueues]);
   });
 
   test("has no duplicate rows, and consistent histograms", async () => {

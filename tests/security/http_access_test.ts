@@ -21,11 +21,17 @@ const ofTransaction = (operation: AclOperation, name = "writer"): Need => [opera
 const SET = { set: { "metrics.topics.max": "7" } };
 const TO_START = { to: { kind: "earliest" } };
 const HANGING = { topic: "tea", partition: 0, producerId: 7, startOffset: 0 };
+const READS_JOBS = ofGroup("read", "jobs");
+const READS_LETTERS = ofTopic("read", "dlq.jobs");
+/** Gets its receipt before the tests. */
+const ACKNOWLEDGEMENT = { receipts: [] as string[] };
 const BOB_READS = { principal: "User:bob", operation: "read", resourceType: "topic", resourceName: "tea" };
 
 /** Each operation with a request that succeeds in this order, and the permissions of its Kafka equivalent. */
 const RULES: Readonly<Record<string, readonly [request: string, needs: readonly Need[], body?: unknown, status?: number]>> = {
   metrics: ["GET /metrics", [ofCluster("describe")]],
+  // A later move of the partition ends the lock.
+  acknowledgeRecords: ["POST /v1/queues/jobs/acknowledge", [READS_JOBS, ofTopic("read")], ACKNOWLEDGEMENT],
   getCluster: ["GET /v1/cluster", [ofCluster("describe")]],
   getBroker: ["GET /v1/brokers/2", [ofCluster("describe")]],
   getQuorum: ["GET /v1/quorum", [ofCluster("describe")]],
@@ -77,6 +83,14 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   }],
   deleteGroupOffsets: ["DELETE /v1/groups/old/offsets?topic=tea&confirm=true", [ofGroup("delete", "old"), ofTopic("read")]],
   deleteGroup: ["DELETE /v1/groups/spare?confirm=true", [ofGroup("delete", "spare")]],
+  listGroupConfigs: ["GET /v1/groups/jobs/configs", [ofGroup("describe-configs", "jobs")]],
+  changeGroupConfigs: ["PATCH /v1/groups/jobs/configs", [ofGroup("alter-configs", "jobs")], { set: { "share.retry.backoff.ms": 0 } }],
+  ensureQueue: ["PUT /v1/queues/jobs", [ofGroup("alter-configs", "jobs"), READS_JOBS, ofTopic("read")], { topics: ["tea"] }],
+  getQueue: ["GET /v1/queues/jobs", [ofGroup("describe", "jobs")]],
+  receiveRecords: ["POST /v1/queues/jobs/receive", [READS_JOBS, ofTopic("read")], { topics: ["tea"] }],
+  listDeadLetters: ["GET /v1/queues/jobs/dead-letters", [ofGroup("describe", "jobs"), READS_LETTERS]],
+  redriveDeadLetters: ["POST /v1/queues/jobs/dead-letters/redrive", [READS_JOBS, READS_LETTERS], {}],
+  discardDeadLetters: ["POST /v1/queues/jobs/dead-letters/discard", [READS_JOBS, READS_LETTERS], {}],
   getTransaction: ["GET /v1/transactions/writer", [ofTransaction("describe")]],
   abortTransaction: ["POST /v1/transactions/writer/abort", [ofTransaction("write")]],
   listTopicConfigs: ["GET /v1/topics/tea/configs", [ofTopic("describe-configs")]],
@@ -106,6 +120,7 @@ const WITHOUT_RULE = [
   "getMe",
   "listGroups",
   "listGroupLags",
+  "listQueues",
   "listSubjects",
   "listTopics",
   "listTransactions",
@@ -161,6 +176,8 @@ beforeAll(async () => {
   }
   await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers, transactionalId: "writer" });
   await producer.transaction(async (transaction) => void await transaction.send({ topic: "tea", value: "black" }));
+  await as("admin", "PUT /v1/queues/jobs", { topics: ["tea"], lockMs: 600_000 });
+  ACKNOWLEDGEMENT.receipts.push((await as("admin", "POST /v1/queues/jobs/receive", { topics: ["tea"] })).body.records[0].receipt);
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
 
@@ -184,7 +201,8 @@ describe("NATS CVE-2025-30215", () => {
         { method, url: `http://localhost${path}`, body: JSON.stringify(body) ?? "" },
         { caller: { principal: "User:alice", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() },
       );
-      const isForwardable = /\/(?:logs|records|producers|groups|transactions|configs)\b/.test(path) && id !== "searchRecords";
+      const isForwardable = /\/(?:logs|records|producers|groups|transactions|configs|queues)\b/.test(path) &&
+        !["searchRecords", "receiveRecords", "acknowledgeRecords"].includes(id);
       expect(forwarded.status).toBe(isForwardable ? 403 : 404);
 
       const all = [ofTopic("all", "*"), ofGroup("all", "*"), ofTransaction("all", "*"), ofCluster("all")];
@@ -204,6 +222,34 @@ test("the leader checks the permission for a step of a search", async () => {
   const request = { method: "GET", url: "http://localhost/v1/topics/tea/scan?cursor=x&waitMs=0", body: "" };
   const call = { caller: { principal: "User:alice", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() };
   expect((await forwardHttp(cluster.node(1).services.nodeRequests!, nodeId(2), request, call)).status).toBe(403);
+});
+
+test("a forged dead letter gives no access to its topic, and a queue creates no topic without the permission", async () => {
+  const headers = Object.entries({ group: "jobs", topic: "tea", partition: "0", offset: "0" })
+    .map(([name, value]) => ({ key: `__dlq.errors.${name}`, value }));
+  await as("admin", "POST /v1/topics/dlq.jobs/records", { records: [{ headers }, { headers, value: "forged" }] });
+  await grant([ofGroup("all", "jobs"), READS_LETTERS, ofTopic("read", "new")]);
+  expect((await as("alice", "GET /v1/queues/jobs/dead-letters")).body.letters).toMatchObject([{ value: null }, {
+    value: { data: "forged" },
+  }]);
+  expect((await as("alice", "POST /v1/queues/jobs/dead-letters/redrive", {})).body).toMatchObject({
+    finished: 0,
+    failures: [{ problem: expect.stringContaining("may not read") }, { problem: expect.stringContaining("may not write") }],
+  });
+  expect((await as("alice", "GET /v1/queues")).body.queues).toMatchObject([{ groupId: "jobs", topics: [], dead: 2 }]);
+  expect((await as("alice", "PUT /v1/queues/jobs", { topics: ["new"] })).body.detail).toContain('"create"');
+  await grant([]);
+  expect((await as("alice", "GET /v1/queues")).body.queues).toEqual([]);
+});
+
+test("a worker's records count for the quota of its user", async () => {
+  await as("admin", "PUT /v1/queues/paced", { topics: ["paced"], partitions: 1 });
+  await as("admin", "POST /v1/topics/paced/records", { records: [{ value: "x".repeat(100_000) }] });
+  await grant([ofGroup("read", "paced"), ofTopic("read", "paced")]);
+  await as("admin", "PATCH /v1/quotas", { user: "alice", consumer_byte_rate: 100 });
+  const receive = async () => (await as("alice", "POST /v1/queues/paced/receive", { topics: ["paced"] })).status;
+  expect([await receive(), await receive()]).toEqual([200, 429]);
+  await as("admin", "PATCH /v1/quotas", { user: "alice", consumer_byte_rate: null });
 });
 
 test("a search counts for the quota of its user", async () => {

@@ -21,6 +21,7 @@ import {
   type TransactionFacts,
 } from "./facts.ts";
 import { idleTransactions } from "./idle_transactions.ts";
+import { queueFacts } from "./queues.ts";
 import { settingFacts } from "./setting_facts.ts";
 
 export interface BrokerParts {
@@ -76,6 +77,7 @@ export class BrokerFactsReader {
       unloadableGroups: problemsIn(OFFSETS_TOPIC, groups.stats().loadFailures),
       unloadableTransactions: problemsIn(TRANSACTIONS_TOPIC, transactions.stats().loadFailures),
       transactions: { idle: idleFacts(services), ...coordinatedTransactions(services) },
+      queues: queueFacts(services),
       listeners: listenerFacts(this.#parts),
       certificates: this.#parts.certificates(),
       hasServedRecords: server.stats.apis.some(({ name, requests }) => (name === "Produce" || name === "Fetch") && requests.some(Boolean)),

@@ -80,6 +80,8 @@ export interface BrokerFacts {
   readonly unloadableGroups: Sample<PartitionProblem>;
   readonly unloadableTransactions: Sample<PartitionProblem>;
   readonly transactions: TransactionFacts;
+  /** Older versions leave it out. */
+  readonly queues?: QueueFacts;
   /** The listeners without TLS or SASL. The others cannot be probed without credentials. */
   readonly listeners: readonly ListenerFacts[];
   readonly certificates: readonly CertificateFacts[];
@@ -104,6 +106,17 @@ export type PartitionName = string;
 export interface PartitionProblem {
   readonly partition: PartitionName;
   readonly cause: string;
+}
+
+type QueueProblems = Sample<{ readonly groupId: string; readonly cause: string }>;
+
+export interface QueueFacts {
+  /** Among the share groups that this node coordinates. */
+  readonly unusableDeadLetterTopics: QueueProblems;
+  /** Among the partitions that this node leads, like the next one. */
+  readonly failingDeadLetters: QueueProblems;
+  /** The cause is the name of a partition in which too many records wait. */
+  readonly fullPartitions: QueueProblems;
 }
 
 export interface TransactionFacts {

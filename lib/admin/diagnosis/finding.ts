@@ -40,6 +40,8 @@ export const FINDING_IDS = [
   "transactions-not-loaded",
   "transactions-hanging",
   "transactions-long",
+  "dead-letters-blocked",
+  "queue-full",
   "throttles-left",
   "protection-off",
   "faults-enabled",

@@ -6,6 +6,7 @@ import { VERSION } from "../../version.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
 import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, sampleOf } from "./facts.ts";
 import { type Finding, type Fix, fix, nodesText, ordered, sampleText } from "./finding.ts";
+import { queueFindings } from "./queues.ts";
 
 /** Smallest difference between two clocks that is reported. Synchronized clocks differ by milliseconds. */
 const CLOCK_DIFFERENCE_MS = 2_000;
@@ -39,7 +40,7 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
     ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions]
       .flatMap((rule) => [...rule(cluster)]),
     ...[retention, singleReplicas, throttles, protections, faults].flatMap((rule) => [...rule(cluster)]),
-    ...[availability, diskState, diskLimits, damage, certificates].flatMap((rule) =>
+    ...[availability, diskState, diskLimits, damage, certificates, queueFindings].flatMap((rule) =>
       brokers.flatMap((broker) => [...rule(broker, cluster)])
     ),
   ]);

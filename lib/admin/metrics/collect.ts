@@ -12,6 +12,7 @@ import { VERSION } from "../../version.ts";
 import type { AdminContext } from "../context.ts";
 import { cluster } from "./cluster.ts";
 import { groupLag } from "./group_lag.ts";
+import { queues } from "./queues.ts";
 
 /** Grace period after `transaction.max.timeout.ms` before an open transaction counts as late. The same as in Apache Kafka. */
 const LATE_AFTER_MS = 300_000;
@@ -27,7 +28,7 @@ export async function collect(context: AdminContext): Promise<Scrape> {
   await storage(scrape, context);
   topics(scrape, context);
   transactions(scrape, context);
-  await groups(scrape, context);
+  await Promise.all([groups(scrape, context), queues(scrape, context.history)]);
   for (const { op, exceeded, usedShare, shareSum } of context.services.io.deadlines.stats()) {
     scrape.set(M.deadlineExceeded, exceeded, { op });
     scrape.histogram(M.deadlineUsed, { bounds: SHARE_BOUNDS, cumulative: usedShare, sum: shareSum }, { op });

@@ -19,6 +19,9 @@ import { IdempotencyKeys } from "./idempotency.ts";
 import { logStatesRoute } from "./log_states.ts";
 import { Missing } from "./missing.ts";
 import { Api } from "./operation.ts";
+import { deadLetterRoutes } from "./queues/dead_letter_routes.ts";
+import { deadLetterProblems, localQueues, queueRoutes } from "./queues/queue_routes.ts";
+import { workerRoutes } from "./queues/worker_routes.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { backupRoutes } from "./routes/backups.ts";
 import { callerRoutes, peerSessionRoutes } from "./routes/caller.ts";
@@ -69,6 +72,7 @@ const ABOUT = {
     { name: "records", description: "Records of the partitions" },
     { name: "schemas", description: "Subjects and versions of the schema registry" },
     { name: "groups", description: "Consumer groups with their members and offsets" },
+    { name: "queues", description: "Share groups as job queues: their workers, figures and dead letters" },
     { name: "transactions", description: "Transactions of producers" },
     { name: "configs", description: "Settings of topics and brokers" },
     { name: "security", description: "Users, ACLs and quotas" },
@@ -104,6 +108,9 @@ export function v1App(context: AdminContext): App {
   subjectRoutes(api, context.services);
   groupRoutes(api, context.history);
   groupLagRoutes(api, context.history);
+  queueRoutes(api, context.history);
+  workerRoutes(api, context.services);
+  deadLetterRoutes(api, context.services);
   hangingTransactionRoutes(api, context.history);
   historyRoutes(api, context.history);
   transactionRoutes(api, context.services);
@@ -138,11 +145,14 @@ export function v1App(context: AdminContext): App {
 export function forwardedApp(history: History, logs: AdminContext["logs"]): App {
   const { services } = history;
   const api = apiOf(services);
-  for (const add of [partitionRoutes, recordRoutes, scanRoute, transactionRoutes, configRoutes]) add(api, services);
+  for (const add of [partitionRoutes, recordRoutes, scanRoute, transactionRoutes, configRoutes, deadLetterRoutes]) add(api, services);
   logStatesRoute(api.app, services);
   groupRoutes(api, history);
   groupLagRoutes(api, history);
-  for (const query of [nodeReports, groupLags, groupHistories, openTransactions]) query.serve(api, history);
+  queueRoutes(api, history);
+  for (const query of [nodeReports, groupLags, localQueues, deadLetterProblems, groupHistories, openTransactions]) {
+    query.serve(api, history);
+  }
   logRoutes(api, { services, logs });
   faultParts(api, history);
   peerSessionRoutes(api.app, services);

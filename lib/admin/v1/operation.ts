@@ -66,6 +66,7 @@ export interface OperationRequest<P extends Shape, Q extends Shape, B extends z.
   readonly body: z.output<B>;
   readonly headers: Headers;
   readonly proof: Proof | undefined;
+  readonly connection: RequestEnv["connection"];
   /** Whether the query has `confirm=true`. */
   readonly isConfirmed: boolean;
 }
@@ -203,7 +204,7 @@ export class Api {
   /** Returns the validated parts of a request except its body, with its caller and deadline. */
   #validated(id: string, { req, env }: Context): OperationRequest<Shape, Shape, z.ZodType> {
     const { deadlines, defaultTimeoutMs } = this.#options;
-    const { caller, proof, forwardedUntil } = env as RequestEnv;
+    const { caller, proof, connection, forwardedUntil } = env as RequestEnv;
     const { timeoutMs, confirm = false, ...query } = req.valid("query" as never) as { timeoutMs?: number; confirm?: boolean };
     const op = `admin.${id}`;
     const deadline = forwardedUntil === undefined
@@ -215,6 +216,7 @@ export class Api {
       body: undefined,
       headers: req.raw.headers,
       proof,
+      connection,
       isConfirmed: confirm,
       caller,
       deadline,

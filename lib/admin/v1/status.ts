@@ -34,6 +34,7 @@ const STATUS: Readonly<Partial<Record<KafkaErrorName, number>>> = {
   ELECTION_NOT_NEEDED: 409,
   GROUP_SUBSCRIBED_TO_TOPIC: 409,
   ILLEGAL_GENERATION: 409,
+  INVALID_RECORD_STATE: 409,
   INVALID_UPDATE_VERSION: 409,
   NON_EMPTY_GROUP: 409,
   TOPIC_ALREADY_EXISTS: 409,
@@ -46,6 +47,7 @@ const STATUS: Readonly<Partial<Record<KafkaErrorName, number>>> = {
   COORDINATOR_LOAD_IN_PROGRESS: 503,
   COORDINATOR_NOT_AVAILABLE: 503,
   ELIGIBLE_LEADERS_NOT_AVAILABLE: 503,
+  FENCED_STATE_EPOCH: 503,
   LEADER_NOT_AVAILABLE: 503,
   // Every node forwards changes to the controller, so this error means that there is none.
   NOT_CONTROLLER: 503,

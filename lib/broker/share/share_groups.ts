@@ -178,7 +178,11 @@ export class Shares implements ShareGroups {
     const blocked = open.flatMap(({ position: { groupId }, partition: { topic, partition }, window, deadLetterProblem: problem }) =>
       problem === null ? [] : [{ groupId, topic, partition, records: window.deadCount, problem }]
     );
-    return { openPartitions: open.length, counts: { ...this.#partitions.counts }, blocked };
+    const full = open.filter(({ window, rules, partition }) =>
+      window.waitingCount >= rules.waitingMax && window.endOffset < partition.highWatermark
+    )
+      .map(({ position: { groupId }, partition: { topic, partition } }) => ({ groupId, topic, partition }));
+    return { openPartitions: open.length, counts: { ...this.#partitions.counts }, blocked, full };
   }
 
   /** Returns `rows`. If the client has left meanwhile, releases their records, which would otherwise wait until their locks expire. */

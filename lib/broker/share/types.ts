@@ -82,6 +82,8 @@ export interface ShareStats {
   /** For the partitions that this node leads, since its start. */
   readonly counts: Readonly<DeliveryCounts>;
   readonly blocked: readonly BlockedDeadLetters[];
+  /** The partitions that hold up newer records, because too many wait. */
+  readonly full: readonly Pick<BlockedDeadLetters, "groupId" | "topic" | "partition">[];
 }
 
 /** No method checks permissions or quotas. */

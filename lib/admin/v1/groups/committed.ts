@@ -14,7 +14,7 @@ interface AssignedTopic {
   readonly partitions: readonly number[];
 }
 
-/** A consumer group of the classic protocol or of the newer consumer protocol (KIP-848). */
+/** A group of any type. */
 export interface ShownGroup extends Omit<ListedGroup, "type"> {
   /** Assignment strategy. */
   readonly protocol: string;
@@ -67,18 +67,26 @@ export function assignedPartitions(assignment: Uint8Array): readonly AssignedTop
   return decodeVersionedOrNull(ConsumerProtocolAssignment, assignment)?.value.assignedPartitions ?? null;
 }
 
-/** Returns a group of the newer consumer protocol (KIP-848), or null. */
+/** Returns a group of the newer consumer protocol (KIP-848), a share group, or null. */
 function consumerGroupOf({ groups, controller }: Services, groupId: string): ShownGroup | null {
-  const { group } = groups.describeConsumerGroup(groupId);
+  const consumers = groups.describeConsumerGroup(groupId).group;
+  const group = consumers ?? groups.describeShareGroup(groupId).group;
   if (group === null) return null;
   const members = group.members.map((member) => ({
+    instanceId: null,
     ...member,
     assignment: member.assignment.flatMap(({ topicId, partitions }) => {
       const topic = controller.image.topicById(topicId)?.name;
       return topic === undefined ? [] : [{ topic, partitions }];
     }),
   }));
-  return { groupId, state: group.state, protocolType: "consumer", protocol: group.assignor, members };
+  return {
+    groupId,
+    state: group.state,
+    protocolType: consumers ? "consumer" : "share",
+    protocol: consumers?.assignor ?? "simple",
+    members,
+  };
 }
 
 /** Returns a group that must exist. @throws {Refused} if it does not. */
@@ -96,4 +104,25 @@ export async function groupNamed(services: Services, groupId: string, deadline: 
 export async function committedOf(services: Services, groupId: string, call: Call): Promise<readonly Committed[]> {
   const { error, offsets } = await committedOffsets(services, groupId, call);
   return isThere(services, groupId, error) ? offsets.filter(visibleTopic(services.authorizer, call.caller)) : [];
+}
+
+export const isQueue = ({ groups }: Services, groupId: string): boolean => groups.describeShareGroup(groupId).group !== null;
+
+/** @throws {Refused} for a share group. */
+export function checkHasOffsets(services: Services, groupId: string): void {
+  if (!isQueue(services, groupId)) return;
+  const advice = 'see /v1/queues, or change its position with "barnabas group"';
+  throw new Refused("INVALID_REQUEST", `Group "${groupId}" is a queue, which has no committed offsets: ${advice}`);
+}
+
+/** Returns the partitions of the offsets topic whose groups this node has loaded. */
+export function coveredShards({ groups, controller, nodeId }: Services): number[] {
+  const all = groups.list().error === "NONE" ? controller.image.topics.get(OFFSETS_TOPIC)?.partitions ?? [] : [];
+  return all.filter(({ leader }) => leader === nodeId).map(({ partition }) => partition);
+}
+
+/** Returns whether the nodes have listed all groups. Leaders may have changed since they answered, so only their own word counts. */
+export function coversAllShards({ controller }: Services, answers: Iterable<{ readonly covered: readonly number[] }>): boolean {
+  const covered = new Set([...answers].flatMap(({ covered }) => covered));
+  return (controller.image.topics.get(OFFSETS_TOPIC)?.partitions ?? []).every(({ partition }) => covered.has(partition));
 }

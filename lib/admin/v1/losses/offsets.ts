@@ -1,5 +1,6 @@
 /** Describes the positions that a consumer group loses when its offsets are deleted or reset. */
 import { type Call, NODE_CALLER, type PartitionName, type Services } from "../../../broker/mod.ts";
+import type { QueueState } from "../../lag/queues.ts";
 import { committedOf } from "../groups/committed.ts";
 import type { ResetStep } from "../groups/reset.ts";
 import { counted, topicsText } from "./words.ts";
@@ -16,6 +17,14 @@ export async function lossOfOffsets(
   const topics = topicsText(services, caller, offsets.map(({ topic }) => topic));
   return `Group "${groupId}" loses its position in ${counted(offsets.length, "partition")} of ${topics}. ` +
     'Its consumers then start where "auto.offset.reset" says, and read records again or skip them.';
+}
+
+/** Returns null if the share group has no position. */
+export function lossOfQueue(services: Services, { groupId, partitions }: QueueState, { caller }: Call): string | null {
+  if (partitions.length === 0) return null;
+  const topics = topicsText(services, caller, partitions.map(({ topic }) => topic));
+  return `Queue "${groupId}" forgets which records of ${topics} are done, and which dead letters were sent back. ` +
+    'Its workers then start where "share.auto.offset.reset" says, and repeat jobs or skip them.';
 }
 
 /** Returns null if the reset changes no offset that the group has committed. */

@@ -57,14 +57,16 @@ const READ_BYTES = 256 * 1024;
 export const HEADERS_MAX = 10_000;
 const HEADER_BYTES_MIN = 16;
 
+type Readable = Pick<Partition, "topic" | "partition" | "highWatermark" | "lastStableOffset">;
+
 /** Returns the end of the readable log: the last stable offset if `isCommittedOnly` is set, otherwise the high watermark. */
-export const readableEnd = (partition: Partition, isCommittedOnly: boolean): number =>
+export const readableEnd = (partition: Readable, isCommittedOnly: boolean): number =>
   isCommittedOnly ? partition.lastStableOffset : partition.highWatermark;
 
 /** @param unpackedBytesMax see `withReadMemory`. */
 export async function peek(
   services: Services,
-  partition: Partition,
+  partition: Readable,
   request: PeekRequest,
   call: Call,
   unpackedBytesMax: number,

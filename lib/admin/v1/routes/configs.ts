@@ -1,14 +1,14 @@
-/** Operations that list and change the settings of topics and brokers. The `config` module defines the settings. */
+/** Operations that list and change the settings of topics, brokers and groups. The `config` module defines the settings. */
 import { z } from "@hono/zod-openapi";
 import { type Call, type Services, settingsOf } from "../../../broker/mod.ts";
 import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, isDefault } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import type { ConfigOperation } from "../../../state/mod.ts";
-import { onCluster, onTopic } from "../access.ts";
+import { onCluster, onGroup, onTopic } from "../access.ts";
 import { lossOfSettingsChange } from "../losses/records.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
-import { booleanParam, brokerParam, field, flag, text, topicName, validateOnly } from "../params.ts";
+import { booleanParam, brokerParam, field, flag, groupId, text, topicName, validateOnly } from "../params.ts";
 import { OnOtherNode, Refused } from "../status.ts";
 import { brokerWithId, givenConfigs, topicNamed } from "../topic_schemas.ts";
 
@@ -67,7 +67,7 @@ const query = {
 };
 
 interface Resource {
-  readonly type: "topic" | "broker";
+  readonly type: "topic" | "broker" | "group";
   readonly name: string;
 }
 
@@ -95,6 +95,40 @@ export function configRoutes(api: Api, services: Services): void {
   topicConfigRoutes(api, services);
   brokerConfigRoutes(api, services);
   clusterConfigRoutes(api, services);
+  groupConfigRoutes(api, services);
+}
+
+function groupConfigRoutes(api: Api, services: Services): void {
+  const ofGroup = ({ group }: { readonly group: string }): Resource => ({ type: "group", name: group });
+  api.add({
+    method: "get",
+    path: "/v1/groups/{group}/configs",
+    id: "listGroupConfigs",
+    tag,
+    summary: "List settings of a group",
+    description: "All settings with their value, its source, lower-priority values, and a description. The group need not exist.",
+    params: { group: groupId },
+    query,
+    access: [onGroup("describe-configs")],
+    answer: ConfigPage,
+    answers: { 200: "A page of settings" },
+  }, ({ params, query }) => ({ status: 200, body: listed(services, ofGroup(params), query) }));
+
+  api.add({
+    method: "patch",
+    path: "/v1/groups/{group}/configs",
+    id: "changeGroupConfigs",
+    tag,
+    summary: "Set and remove settings of a group",
+    description: `The group need not exist. ${changes}`,
+    params: { group: groupId },
+    body: ConfigChange,
+    access: [onGroup("alter-configs")],
+    audited,
+    answer: ConfigPage,
+    answers: { 200: "The changed settings" },
+    problems: [507],
+  }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(services, ofGroup(params), body, deadline) }));
 }
 
 function topicConfigRoutes(api: Api, services: Services): void {
@@ -224,8 +258,9 @@ async function execute({ controller }: Services, resource: Resource, body: z.out
 }
 
 async function lossOf(services: Services, resource: Resource, body: z.output<typeof ConfigChange>, call: Call): Promise<string | null> {
+  if (resource.type === "group") return null;
   const operations = await execute(services, resource, { ...body, validateOnly: true }, call.deadline);
-  return await lossOfSettingsChange(services, { ...resource, operations }, call);
+  return await lossOfSettingsChange(services, { type: resource.type, name: resource.name, operations }, call);
 }
 
 async function changed(

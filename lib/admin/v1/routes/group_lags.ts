@@ -1,12 +1,13 @@
 /** Shows the lag of many groups at once, and the last hour of a group's lag. */
 import { z } from "@hono/zod-openapi";
 import type { Call, Services } from "../../../broker/mod.ts";
-import { OFFSETS_TOPIC, totalLag } from "../../../protocol/mod.ts";
+import { totalLag } from "../../../protocol/mod.ts";
 import type { History } from "../../history/history.ts";
 import { offsetsOfGroups, oldestMs, pacer, positionsOf } from "../../lag/positions.ts";
+import { figuresOf, queueStates, queueTopics, unfinishedIn } from "../../lag/queues.ts";
 import { onGroup, visibleTopic } from "../access.ts";
 import { missingNodes, NodeQuery } from "../every_node.ts";
-import { localGroup } from "../groups/committed.ts";
+import { coveredShards, coversAllShards, localGroup } from "../groups/committed.ts";
 import type { Api } from "../operation.ts";
 import { decodeCursor, nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { count, field, flag, groupId, integerParam, topicName } from "../params.ts";
@@ -90,10 +91,7 @@ export function groupLagRoutes(api: Api, history: History): void {
     // Two nodes may list a group while its coordinator changes.
     const all = new Map([...answers.values()].flatMap(({ groups }) => groups).map((group) => [group.groupId, group]));
     const { rows, nextCursor } = pageByText(all.values(), ({ groupId }) => groupId, { limit });
-    const shards = history.services.controller.image.topics.get(OFFSETS_TOPIC)?.partitions ?? [];
-    // Leaders may have changed since the nodes answered, so only their own word counts.
-    const covered = new Set([...answers.values()].flatMap(({ covered }) => covered));
-    const complete = shards.every(({ partition }) => covered.has(partition));
+    const complete = coversAllShards(history.services, answers.values());
     return { status: 200, body: { groups: rows, complete, missingNodes, nextCursor } };
   });
 
@@ -118,13 +116,20 @@ export function groupLagRoutes(api: Api, history: History): void {
 /** `covered` has the partitions of the offsets topic of which no group is missing. */
 async function localLags(node: History, wanted: Wanted, call: Call) {
   const { services } = node;
-  const isLoaded = services.groups.list().error === "NONE";
-  const led = services.controller.image.topics.get(OFFSETS_TOPIC)?.partitions.filter(({ leader }) => leader === services.nodeId) ?? [];
+  const covered = coveredShards(services);
   const { found, hasAll } = await localGroups(services, wanted, call);
   const lookup = { caller: call.caller, deadline: shortWait(services.io, call.deadline) };
   const positions = await positionsOf(node, found.map(({ offsets }) => offsets), READS_MAX, lookup);
-  const groups = found.map(({ group }, at) => ({ ...group, lag: totalLag(positions[at]!), lagMs: oldestMs(positions[at]!) }));
-  return { groups, covered: isLoaded && hasAll ? led.map(({ partition }) => partition) : [] };
+  const queueIds = found.filter(({ group }) => group.type === "share").map(({ group }) => group.groupId);
+  const queues = await queueStates(node, queueIds, READS_MAX, shortWait(services.io, call.deadline));
+  const groups = found.map(({ group }, at) => {
+    if (group.type !== "share") return { ...group, lag: totalLag(positions[at]!), lagMs: oldestMs(positions[at]!) };
+    const rows = queues.get(group.groupId)?.partitions.filter(({ topic }) =>
+      group.topics.includes(topic) && topic === (wanted.topic ?? topic)
+    );
+    return { ...group, lag: rows ? unfinishedIn(rows) : null, lagMs: rows ? figuresOf(rows).oldestMs : null };
+  });
+  return { groups, covered: hasAll ? covered : [] };
 }
 
 /** Returns the first wanted groups that this node coordinates, with their committed offsets. */
@@ -142,7 +147,8 @@ async function localGroups(services: Services, { topic, after, limit }: Wanted, 
     const members = localGroup(services, groupId)?.members ?? [];
     const offsets = committed.get(groupId)?.filter(isVisible) ?? [];
     const assigned = members.flatMap(({ assignment }) => assignment ?? []).filter(isVisible);
-    const topics = [...new Set([...offsets, ...assigned].map(({ topic }) => topic))].sort();
+    const queued = type === "share" ? queueTopics(services, groupId).map((topic) => ({ topic })).filter(isVisible) : [];
+    const topics = [...new Set([...offsets, ...assigned, ...queued].map(({ topic }) => topic))].sort();
     await pace(offsets.length + assigned.length);
     if (!committed.has(groupId) || topic !== null && !topics.includes(topic)) continue;
     const group = { groupId, state, protocolType, type, memberCount: members.length, topics };

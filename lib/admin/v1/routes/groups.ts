@@ -4,10 +4,11 @@ import { z } from "@hono/zod-openapi";
 import { type Call, LATEST, leaderOffsets, type PartitionName, type Services, withLag } from "../../../broker/mod.ts";
 import { checkPermission } from "../../denial.ts";
 import { type LagSources, positionsOf } from "../../lag/positions.ts";
-import { committedOf, groupNamed, groupOf } from "../groups/committed.ts";
+import { unfinishedIn } from "../../lag/queues.ts";
+import { checkHasOffsets, committedOf, groupNamed, groupOf, isQueue } from "../groups/committed.ts";
 import { applyReset, hasMembers, planReset } from "../groups/reset.ts";
 import { onGroup, visibleTopic } from "../access.ts";
-import { lossOfOffsets, lossOfReset } from "../losses/offsets.ts";
+import { lossOfOffsets, lossOfQueue, lossOfReset } from "../losses/offsets.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../paging.ts";
 import {
@@ -25,6 +26,7 @@ import {
   topicName,
   unsignedInt64,
 } from "../params.ts";
+import { queueNamed } from "../queues/queue.ts";
 import { shortWait } from "../short_wait.ts";
 import { Refused } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
@@ -45,7 +47,7 @@ export const lagMs = field(
 export const Group = z.object({
   groupId,
   state,
-  protocolType: text("`consumer` for consumers; empty for a group that only keeps offsets", "consumer"),
+  protocolType: text("`consumer` for consumers, `share` for a queue; empty for a group that only keeps offsets", "consumer"),
 }).openapi("Group");
 
 export const GroupPage = z.object({ groups: field(z.array(Group), "Ordered by id", []), nextCursor }).openapi("GroupPage");
@@ -55,7 +57,7 @@ export const GroupDetail = Group.extend({
   protocol: text("Assignment strategy; empty unless the group is stable", "range"),
   totalLag: field(
     z.int().min(0).nullable(),
-    "Number of unread records in all partitions with a committed offset; null if the leader of one of them is not available",
+    "Number of unread records in all partitions with a committed offset, or of unfinished records of a queue; null if the leader of one of them is not available",
     42,
   ),
   members: field(
@@ -216,6 +218,7 @@ function getGroupRoute(api: Api, services: Services): void {
     const committed = await committedOf(services, groupId, { caller, deadline });
     const lags = await withLag(services, committed, { caller, deadline: shortWait(services.io, deadline) });
     const { nodeId } = await services.groups.locate(groupId, deadline);
+    const queue = isQueue(services, groupId) ? await queueNamed(services, groupId, { caller, deadline }) : null;
     return {
       status: 200,
       body: {
@@ -224,7 +227,7 @@ function getGroupRoute(api: Api, services: Services): void {
         protocolType,
         coordinator: nodeId ?? services.nodeId,
         protocol,
-        totalLag: totalLag(lags),
+        totalLag: queue ? unfinishedIn(queue.partitions.filter(visibleTopic(services.authorizer, caller))) : totalLag(lags),
         members: members.map(({ memberId, instanceId, clientId, clientHost, assignment }) => ({
           memberId,
           instanceId,
@@ -250,6 +253,7 @@ function deleteGroupRoute(api: Api, services: Services): void {
     loses: async ({ params, ...call }) => {
       const { groupId, members } = await groupNamed(services, params.group, call.deadline);
       if (members.length > 0) throw new Refused("NON_EMPTY_GROUP", hasMembers(groupId));
+      if (isQueue(services, groupId)) return lossOfQueue(services, await queueNamed(services, groupId, call), call);
       return await lossOfOffsets(services, groupId, () => true, call);
     },
     answer: DeletedGroup,
@@ -284,6 +288,7 @@ function listGroupOffsetsRoute(api: Api, sources: LagSources): void {
     problems: [404],
   }, async ({ params, query: { topic, ...page }, caller, deadline }) => {
     const { groupId } = await groupNamed(services, params.group, deadline);
+    checkHasOffsets(services, groupId);
     const all = (await committedOf(services, groupId, { caller, deadline })).filter((row) => topic === undefined || row.topic === topic);
     const { rows, nextCursor } = pageByText(all, (row) => partitionSortKey(row.topic, row.partition), page);
     const lookup = { caller, deadline: shortWait(services.io, deadline) };
@@ -329,6 +334,7 @@ function deleteGroupOffsetsRoute(api: Api, services: Services): void {
     problems: [404, 409, 507],
   }, async ({ params, query, deadline }) => {
     const { groupId } = await groupNamed(services, params.group, deadline);
+    checkHasOffsets(services, groupId);
     const topic = topicNamed(query.topic, services);
     const all = topic.partitions.map(({ partition }) => partition);
     if (query.partition !== undefined && !all.includes(query.partition)) {
@@ -394,6 +400,7 @@ function resetGroupOffsetsRoute(api: Api, services: Services): void {
 /** Returns the steps of a reset that the caller may make now. @throws {Refused} */
 async function checkedReset(services: Services, id: string, body: z.output<typeof Reset>, { caller, deadline }: Call) {
   const group = await groupOf(services, id, deadline);
+  checkHasOffsets(services, id);
   if (group !== null && group.members.length > 0) throw new Refused("NON_EMPTY_GROUP", hasMembers(id));
   if (group === null && body.topics === undefined) {
     throw new Refused("GROUP_ID_NOT_FOUND", `There is no group "${id}": set "topics" to create offsets for it`);

@@ -48,6 +48,7 @@ export class HttpConnection implements SocketHandler {
   /** Received bytes that are not parsed yet. */
   #input: Buffer = NO_BYTES;
   #outputBytes = 0;
+  readonly #closed = new AbortController();
   /** Resolves at the next event of the socket. */
   #event: PromiseWithResolvers<void> | null = null;
   #timer: Timer | null = null;
@@ -130,7 +131,7 @@ export class HttpConnection implements SocketHandler {
     const { url, method, headers } = head;
     this.#hasUnreadBytes = head.bodyBytes !== 0;
     const body = this.#hasUnreadBytes && method !== "GET" && method !== "HEAD" ? this.#bodyOf(head) : null;
-    const response = await this.#owner.serve(new Request(url, { method, headers, body, duplex: "half" }), remote, tls);
+    const response = await this.#owner.serve(new Request(url, { method, headers, body, duplex: "half" }), remote, tls, this.#closed.signal);
     // The bytes of an unread body must never count as the next request.
     this.#isLast ||= head.isLast || this.#hasUnreadBytes || response.headers.get("connection") === "close";
     if (method === "HEAD" || response.status === 204 || response.status === 304) await this.#write(this.#headOf(response, {}));
@@ -280,6 +281,7 @@ export class HttpConnection implements SocketHandler {
   /** Frees the buffers, and ends all waiting. */
   #end(): void {
     this.#isEnded = true;
+    this.#closed.abort();
     this.#outputBytes = 0;
     this.#cancelTimer();
     this.#setInput(NO_BYTES);

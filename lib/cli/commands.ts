@@ -21,6 +21,10 @@ export const COMMANDS: CommandTable = {
     summary: "list and describe consumer and share groups, move and delete their offsets",
     load: async () => (await import("./group/mod.ts")).groupGroup,
   },
+  queue: {
+    summary: "create and watch job queues, inspect their dead letters and send them back",
+    load: async () => (await import("./queue/mod.ts")).queueGroup,
+  },
   transaction: {
     summary: "list, describe and abort transactions, and find hanging ones",
     load: async () => (await import("./transaction/mod.ts")).transactionGroup,

@@ -5,6 +5,7 @@ import { Groups } from "./groups/mod.tsx";
 import { Overview } from "./overview/mod.tsx";
 import { Nodes } from "./cluster/nodes.tsx";
 import { Log } from "./log/log.tsx";
+import { Queues } from "./queues/mod.tsx";
 import { Schemas } from "./schemas/mod.tsx";
 import { isSecurityOffered, Security } from "./security/security.tsx";
 import { Settings } from "./settings/settings.tsx";
@@ -26,6 +27,7 @@ export const AREAS: readonly Area[] = [
   { segment: "", label: "Overview", View: Overview, isOffered: () => isGranted("describe", "cluster") },
   { segment: "topics", label: "Topics", View: Topics },
   { segment: "groups", label: "Groups", View: Groups },
+  { segment: "queues", label: "Queues", View: Queues },
   { segment: "schemas", label: "Schemas", View: Schemas },
   { segment: "transactions", label: "Transactions", View: Transactions },
   { segment: "nodes", label: "Nodes", View: Nodes, isOffered: () => isGranted("describe", "cluster") },

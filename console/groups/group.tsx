@@ -30,9 +30,12 @@ import type { Group, LagPoint, Member, Offset } from "./types.ts";
 import { Verdict } from "./verdict.tsx";
 
 async function loadGroup(groupId: string, signal: AbortSignal): Promise<Group> {
-  const [group, offsets, { points }] = await Promise.all([
-    api<Responses.GroupDetail>("GET", ["groups", groupId], { signal }),
-    apiList(["groups", groupId, "offsets"], (page: Responses.GroupOffsets) => page.offsets, { signal }),
+  const group = await api<Responses.GroupDetail>("GET", ["groups", groupId], { signal });
+  if (group.protocolType === "share") location.replace(href(["queues", groupId]));
+  const [offsets, { points }] = await Promise.all([
+    group.protocolType === "share"
+      ? []
+      : apiList(["groups", groupId, "offsets"], (page: Responses.GroupOffsets) => page.offsets, { signal }),
     api<Responses.GroupHistory>("GET", ["groups", groupId, "history"], { signal }),
   ]);
   return { ...group, offsets, points };

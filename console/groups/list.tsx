@@ -37,7 +37,7 @@ export const LAG_COLUMNS: readonly Column<Pick<GroupLag, "lag" | "lagMs">>[] = [
 
 export const formatAge = (ms: number | null): string => ms === 0 ? "0 s" : formatDuration(ms);
 
-const linkTo = ({ groupId }: GroupLag) => href(["groups", groupId]);
+const linkTo = ({ groupId, type }: GroupLag) => href([type === "share" ? "queues" : "groups", groupId]);
 
 const COLUMNS: readonly Column<GroupLag>[] = [
   {

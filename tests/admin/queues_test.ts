@@ -84,7 +84,7 @@ function letter(group: string, topic: string, offset: number, value: string | nu
 
 test("a worker receives through one node and acknowledges through another, and the figures follow", async () => {
   await create("work", { backoffMs: 600_000 });
-  await succeed("POST /topics/work/records", { records: [..."abcde"].map((value) => ({ value, timestamp: Date.now() - 3_600_000 })) });
+  await succeed("POST /topics/work/records", { records: [..."abcde"].map((value) => ({ value, timestamp: Date.now() - 7_200_000 })) });
   const [a, b, c, d] = await receive("work", { maxRecords: 4 }) as [Job, Job, Job, Job];
   expect(a).toMatchObject({ topic: "work", partition: 0, offset: 0, deliveryCount: 1, value: { data: "a" } });
   for (const [action, job] of [["renew", a], ["accept", b], ["release", c], ["reject", d]] as const) {

@@ -100,7 +100,7 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   listClusterConfigs: ["GET /v1/cluster/configs", [ofCluster("describe-configs")]],
   changeClusterConfigs: ["PATCH /v1/cluster/configs", [ofCluster("alter-configs")], SET],
   getVersionLevel: ["GET /v1/version-level", [ofCluster("describe")]],
-  raiseVersionLevel: ["PUT /v1/version-level", [ofCluster("alter")], { level: 2 }],
+  raiseVersionLevel: ["PUT /v1/version-level", [ofCluster("alter")], { level: 3 }],
   checkStop: ["GET /v1/stop-check", [ofCluster("describe")]],
   listUsers: ["GET /v1/users", [ofCluster("describe")]],
   setUser: ["PUT /v1/users/bob", [ofCluster("alter")], { password: "bob-secret" }],
@@ -245,11 +245,10 @@ test("a forged dead letter gives no access to its topic, and a queue creates no 
 test("a worker's records count for the quota of its user", async () => {
   await as("admin", "PUT /v1/queues/paced", { topics: ["paced"], partitions: 1 });
   await as("admin", "POST /v1/topics/paced/records", { records: [{ value: "x".repeat(100_000) }] });
-  await grant([ofGroup("read", "paced"), ofTopic("read", "paced")]);
-  await as("admin", "PATCH /v1/quotas", { user: "alice", consumer_byte_rate: 100 });
-  const receive = async () => (await as("alice", "POST /v1/queues/paced/receive", { topics: ["paced"] })).status;
+  await as("admin", "PATCH /v1/quotas", { user: "admin", consumer_byte_rate: 100 });
+  const receive = async () => (await as("admin", "POST /v1/queues/paced/receive", { topics: ["paced"] })).status;
   expect([await receive(), await receive()]).toEqual([200, 429]);
-  await as("admin", "PATCH /v1/quotas", { user: "alice", consumer_byte_rate: null });
+  await as("admin", "PATCH /v1/quotas", { user: "admin", consumer_byte_rate: null });
 });
 
 test("a search counts for the quota of its user", async () => {

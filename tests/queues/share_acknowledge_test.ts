@@ -79,6 +79,16 @@ test("rejected and exhausted records become dead letters with their own headers"
   ]);
 });
 
+test("a record that fits into its topic only with compression gets a dead letter too", async () => {
+  await using queues = await Queues.start({ group: DEAD_LETTERS });
+  await queues.admin.createTopics([{ name: "dlq.workers", configs: FLAG }]);
+  await queues.produce(["a".repeat(2_000_000)], 0, { compression: "gzip" });
+  const member = await queues.member("one");
+  await member.fetch();
+  await member.acknowledge(["reject", 0]);
+  expect((await deadLetters(queues, 1))[0]!.value).toHaveLength(2_000_000);
+});
+
 test("a dead letter waits for its topic and through a restart, while other records pass", async () => {
   await using queues = await Queues.start({ group: DEAD_LETTERS });
   await queues.produce(["a", "b"]);

@@ -62,15 +62,13 @@ export async function writeDeadLetters(services: Services, dead: DeadRecords, de
     const found = await existingTopic(services, name, deadline);
     if (!found.ok) return found;
     const topic = found.value;
-    const bytesMax = Math.min(BATCH_BYTES, resolveTopicConfig(topic.configs, services.settings).batch.maxMessageBytes / 2);
-    const { letters, endOffset } = await readLetters(services, dead, bytesMax, deadline);
+    const { maxMessageBytes } = resolveTopicConfig(topic.configs, services.settings).batch;
+    const { letters, endOffset } = await readLetters(services, dead, Math.min(BATCH_BYTES, maxMessageBytes / 2), deadline);
     if (letters.length === 0) return { ok: true, value: endOffset };
-    const batch = {
-      topic,
-      partition: dead.partition.partition % topic.partitions.length,
-      bytes: encodeBatch({ records: letters }),
-      acks: -1,
-    } as const;
+    const plain = encodeBatch({ records: letters });
+    // The producer may have compressed a record that is too large otherwise.
+    const bytes = plain.length > maxMessageBytes ? encodeBatch({ records: letters, compression: "gzip" }) : plain;
+    const batch = { topic, partition: dead.partition.partition % topic.partitions.length, bytes, acks: -1 } as const;
     const written = await writeBatch(services, batch, { caller: NODE_CALLER, deadline });
     if (written.ok) return { ok: true, value: endOffset };
     const advice = written.error === "MESSAGE_TOO_LARGE"

@@ -73,6 +73,11 @@ test("docs/client.md: a worker gets the job that is sent after its start", async
   expect(await run("worker", broker, (output) => linesUntil(output, /Sending/))).toBe("Sending to ada@example.com\n");
 });
 
+test("docs/queues.md starts with the same worker", async () => {
+  const [example] = /^```ts worker\n[^]*?^```/m.exec(await Bun.file(join(root, "docs/queues.md")).text())!;
+  expect(page).toContain(example);
+});
+
 test("docs/client.md: a share consumer reads older records after a change of the group's settings", async () => {
   await using broker = await Broker.start({ storage: "memory", topics: ["emails"] });
   await broker.produce("emails", [{ value: "ada@example.com" }]);

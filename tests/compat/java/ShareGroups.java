@@ -61,15 +61,12 @@ public class ShareGroups {
     return null;
   }
 
-  /** Two members divide one batch. */
+  /** Two polls divide one batch. Without the limit, the first one returns all of it. */
   static Void recordLimit() throws Exception {
-    String queue = queue("limit", "a", "b", "c", "d");
     Map<String, Object> settings = Map.of("share.acquire.mode", "record_limit", "max.poll.records", 2);
-    try (var first = consumer(queue, settings)) {
-      expect(List.of("a 1", "b 1"), take(first, 1, null));
-      try (var second = consumer(queue, settings)) {
-        expect(List.of("c 1", "d 1"), take(second, 1, null));
-      }
+    try (var consumer = consumer(queue("limit", "a", "b", "c", "d"), settings)) {
+      expect(List.of("a 1", "b 1"), take(consumer, 1, null));
+      expect(List.of("c 1", "d 1"), take(consumer, 1, null));
     }
     return null;
   }

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { VERSION_LEVEL_MAX } from "../../lib/state/mod.ts";
-import { type ClientOptions, Consumer, Producer } from "../../mod.ts";
+import { Admin, type ClientOptions, Consumer, Producer, ShareConsumer } from "../../mod.ts";
 import { ALICE, ALICE_READS, RELEASES, serve, temporaryDirectory, unpack } from "./release_fixture.ts";
 
 const PROGRAM = [process.execPath, join(import.meta.dirname, "../../main.ts")];
@@ -18,6 +18,16 @@ async function valuesOf(options: ClientOptions, topic: string, last: string): Pr
     if (values.at(-1) === last) break;
   }
   return values;
+}
+
+/** Returns the first value that a new share group gets from "orders". */
+async function firstJob(bootstrapServers: string): Promise<string> {
+  await using admin = await Admin.connect({ bootstrapServers });
+  await admin.alterShareGroupOffsets("workers", [{ topic: "orders", partition: 0, offset: 0 }]);
+  await using consumer = await ShareConsumer.connect({ bootstrapServers, groupId: "workers" });
+  consumer.subscribe(["orders"]);
+  const [record] = await consumer.poll(30_000, { maxRecords: 1 });
+  return new TextDecoder().decode(record!.value!);
 }
 
 test.each(readdirSync(RELEASES))("a node has all data of %s, accepts more, and reaches the highest version level", async (file) => {
@@ -44,4 +54,5 @@ test.each(readdirSync(RELEASES))("a node has all data of %s, accepts more, and r
   await producer.transaction((transaction) => transaction.send({ topic: "orders", partition: 0, value: "new" }));
   expect(await valuesOf({ bootstrapServers: loginServers, sasl: ALICE }, "orders", "new"))
     .toEqual(["plain a", "committed a", "plain b", "committed b", "new"]);
+  expect(await firstJob(bootstrapServers)).toBe("plain a");
 }, 60_000);

@@ -119,8 +119,8 @@ confluent-kafka for Python, \`@confluentinc/schemaregistry\`, \`@kafkajs/conflue
 
 The broker supports the same versions of the APIs below as Apache Kafka 4.4.0. Its ApiVersions response lists exactly these APIs. A number in the
 column of a client is a version that the client requested in its compatibility tests (\`bun tests/compat/run.ts\`). They cover producing and
-consuming with all compression types, transactions, consumer groups, administration and errors. An empty cell means that the client did not use
-the API.
+consuming with all compression types, transactions, consumer groups, share groups, administration and errors. An empty cell means that the client
+did not use the API.
 
 The tests also run franz-go's own test suite, and compare the replies of Apache Kafka 4.4.0 and Barnabas field by field.
 [Decision 14](decisions/14_answers_unlike_kafkas.md) lists the deliberate differences, and [limits](limits.md) the missing features.

@@ -48,8 +48,9 @@ export async function negotiate(
     const reply = decodeResponse(ApiVersions, refused ? 0 : version, correlationId, frame);
     const served = new Map(reply.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]));
     if (reply.errorCode === 0) {
-      if (reply.supportedFeatures.some(({ name, maxVersion }) => name === OWN_APIS.feature && maxVersion >= OWN_APIS.level)) {
-        for (const { key, minVersion, maxVersion } of OWN_APIS.apis) served.set(key, { minVersion, maxVersion });
+      const ownLevel = reply.supportedFeatures.find(({ name }) => name === OWN_APIS.feature)?.maxVersion ?? 0;
+      for (const { apis } of OWN_APIS.levels.filter(({ level }) => level <= ownLevel)) {
+        for (const { key, minVersion, maxVersion } of apis) served.set(key, { minVersion, maxVersion });
       }
       return { apis: served, features: new Map(reply.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel])) };
     }

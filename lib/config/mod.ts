@@ -56,3 +56,4 @@ export { clusterDefaults } from "./node_settings.ts";
 export { type ClusterAddresses, parseCluster } from "./voters.ts";
 export { hostNamesOf, httpNeedsLogin, isHttpRestricted } from "./security/http.ts";
 export { faultsRefusal } from "./relations.ts";
+export { RECORDS } from "./share_settings.ts";

@@ -1,8 +1,8 @@
 /**
  * APIs for clients that Kafka does not have (decision 61). ApiVersions does not list them, because some tools fail on unknown keys. A broker
- * serves them if it supports level 2 of the feature `barnabas.version`.
+ * serves them if it supports their level of the feature `barnabas.version`.
  */
-import { api, array, bytes, int16, int32, int64, int8, message, nullable, optional, records, string } from "./schema/mod.ts";
+import { api, array, bool, bytes, int16, int32, int64, int8, message, nullable, optional, records, string, uuid } from "./schema/mod.ts";
 
 const version = { versions: [0, 0], flexible: 0 } as const;
 const outcome = { throttleTimeMs: optional(int32, 0), errorCode: int16, errorMessage: nullable(string) };
@@ -43,6 +43,38 @@ export const ImportUsers = api(
   message({ name: "ImportUsersResponse", apiKey: 2002, ...version, fields: outcome }),
 );
 
+/** A `window` has the form of `state/share/stored_window.ts`. */
+const sharePosition = { topic: string, partition: int32, window: bytes };
+
+/** Returns the positions of a share group, with the state of each unfinished record. Goes to the group's coordinator. */
+export const ExportSharePositions = api(
+  "ExportSharePositions",
+  message({ name: "ExportSharePositionsRequest", apiKey: 2003, ...version, fields: { groupId: string } }),
+  message({
+    name: "ExportSharePositionsResponse",
+    apiKey: 2003,
+    ...version,
+    fields: { ...outcome, positions: array({ ...sharePosition, topicId: uuid }) },
+  }),
+);
+
+/** Adds the progress in these positions to a share group, and creates it if necessary. Goes to the group's coordinator. */
+export const ImportSharePositions = api(
+  "ImportSharePositions",
+  message({ name: "ImportSharePositionsRequest", apiKey: 2004, ...version, fields: { groupId: string, positions: array(sharePosition) } }),
+  message({
+    name: "ImportSharePositionsResponse",
+    apiKey: 2004,
+    ...version,
+    fields: {
+      ...outcome,
+      isChanged: bool,
+      /** Whether the group has finished records that are unfinished in the request. */
+      isFurther: bool,
+    },
+  }),
+);
+
 /** Carries a request for the HTTP API or the schema registry, and its response (decision 17). */
 export const AdminRequest = api(
   "AdminRequest",
@@ -65,5 +97,11 @@ export const AdminRequest = api(
   message({ name: "AdminRequestResponse", apiKey: 2010, ...version, fields: { ...outcome, status: int16, body: bytes } }),
 );
 
-/** The own APIs, and the feature that announces them. */
-export const OWN_APIS = { feature: "barnabas.version", level: 2, apis: [ImportRecords, ExportUsers, ImportUsers, AdminRequest] } as const;
+/** The own APIs, by the level of the feature that announces them. */
+export const OWN_APIS = {
+  feature: "barnabas.version",
+  levels: [
+    { level: 2, apis: [ImportRecords, ExportUsers, ImportUsers, AdminRequest] },
+    { level: 3, apis: [ExportSharePositions, ImportSharePositions] },
+  ],
+} as const;

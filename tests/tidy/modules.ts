@@ -162,6 +162,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       io: "the files of backups, deadlines",
       protocol: "record batches and messages",
       registry: "finds the mirrored schemas that would not work",
+      state: "cuts the windows of share groups to the copied records",
     },
   },
   // ── entry points ──

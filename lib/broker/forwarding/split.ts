@@ -18,9 +18,11 @@ import {
   DescribeShareGroupOffsets,
   DescribeTransactions,
   EndTxn,
+  ExportSharePositions,
   Fetch,
   Heartbeat,
   ImportRecords,
+  ImportSharePositions,
   InitProducerId,
   JoinGroup,
   LeaveGroup,
@@ -101,7 +103,9 @@ const SPLITS: readonly (readonly [AnyApi, Split])[] = [
     [api, byGroup()] as const
   ),
   // ShareFetch and ShareAcknowledge run on the node of the client, which has their session and asks the leaders itself.
-  ...[ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets].map((api) => [api, byGroup()] as const),
+  ...[ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets, ExportSharePositions, ImportSharePositions].map((api) =>
+    [api, byGroup()] as const
+  ),
   [DescribeShareGroupOffsets, byGroup("groups", "groups")],
   [OffsetFetch, byGroup("groups", "groups")],
   [DescribeGroups, byGroup("groups", "groups")],

@@ -25,7 +25,7 @@ import { firstBatchBytes } from "../fetch/fetch_read.ts";
 import { acquire, bytesFor, type ResponseBytes } from "./acquire.ts";
 import { nodeOperation, outcome, SUCCESS } from "./node_operation.ts";
 import { NOT_LEADER, notHeld, type SharePartition } from "./share_partition.ts";
-import type { SharePartitions } from "./share_partitions.ts";
+import { keptEnd, type SharePartitions } from "./share_partitions.ts";
 import type { Outcome, PartitionId, Received, ShareCall } from "./types.ts";
 
 const id = { topicId: uuid, partition: int32 };
@@ -58,8 +58,13 @@ const RELEASE = { name: "PeerShareRelease", apiKey: 10_105, request: { ...inGrou
 const INSPECT = {
   name: "PeerShareInspect",
   apiKey: 10_106,
-  request: { groupId: string, partitions: array({ ...id, hasDeadLetters: bool }) },
-  result: { partitions: array({ log: nullable(struct({ startOffset: int64, endOffset: int64 })), backlog: nullable(struct(backlog)) }) },
+  request: { groupId: string, partitions: array({ ...id, hasDeadLetters: bool, leaderEpoch: int32 }) },
+  result: {
+    partitions: array({
+      log: nullable(struct({ startOffset: int64, endOffset: int64, keptEnd: int64 })),
+      backlog: nullable(struct(backlog)),
+    }),
+  },
 };
 const FENCE = { name: "PeerShareFence", apiKey: 10_107, request: { writers: array(uuid) }, result: {} };
 
@@ -112,7 +117,9 @@ export function leaderOperations(shares: SharePartitions) {
       await Promise.all(partitions.filter(({ hasDeadLetters }) => hasDeadLetters).map((id) => shares.open(groupId, id)));
       const rows = partitions.map((id) => {
         const partition = led(id);
-        const log = partition ? { startOffset: partition.logStartOffset, endOffset: partition.highWatermark } : null;
+        const log = partition
+          ? { startOffset: partition.logStartOffset, endOffset: partition.highWatermark, keptEnd: keptEnd(partition, id.leaderEpoch) }
+          : null;
         return { log, backlog: shares.find(groupId, id)?.backlog() ?? null };
       });
       return ok({ partitions: rows });

@@ -148,14 +148,16 @@ export class Shares implements ShareGroups {
         const bytes = progress.windowOf(topicId, partition);
         if (bytes === null) return [];
         const window = decodeWindow(bytes);
+        const { leaderEpoch, endOffset } = window;
         const hasDeadLetters = window.ranges.some(({ state }) => state === "rejected" || state === "exhausted");
-        return [{ topic, topicId, partition, window, hasDeadLetters, backlog: null as Backlog | null }];
+        return [{ topic, topicId, partition, window, hasDeadLetters, leaderEpoch, keptEnd: endOffset, backlog: null as Backlog | null }];
       })
     );
     const call = callUntil(narrow(deadline, "share.inspect", io.clock.mono(), QUESTION_MS));
     await Promise.all(Array.from(this.#byLeader(rows, true).byLeader, async ([node, own]) => {
       const row = await this.#leader.inspect.at(node, { groupId, partitions: own }, call);
       for (const [at, { log, backlog }] of (row.ok ? row.value.partitions : []).entries()) {
+        if (log !== null) own[at]!.keptEnd = log.keptEnd;
         own[at]!.backlog = backlog ?? (log && this.#storedBacklog(groupId, own[at]!.window, log));
       }
     }));

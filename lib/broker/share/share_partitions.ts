@@ -2,6 +2,7 @@
 import type { ShareGroupConfig } from "../../config/mod.ts";
 import { randomUuid } from "../../controller/mod.ts";
 import type { Uuid } from "../../protocol/mod.ts";
+import type { Partition } from "../../replication/types.ts";
 import { refused, type Row } from "../../state/mod.ts";
 import { decodeWindow, noDeliveries, windowBelow } from "../../state/share/mod.ts";
 import { type Leadership, leadershipOf } from "../operations/leadership.ts";
@@ -17,6 +18,12 @@ const RECORD_BYTES = 100;
 
 const NOT_LED = refused(NOT_LEADER.error, NOT_LEADER.message!);
 const shareKey = (groupId: string, id: PartitionId): string => `${keyOf(id)}/${groupId}`;
+
+/** Returns the offset up to which a window of this leader epoch is valid. After an election that has lost records, their offsets belong to new ones. */
+export function keptEnd(partition: Partition, leaderEpoch: number): number {
+  const { endOffset } = partition.epochEnd(leaderEpoch);
+  return endOffset === -1 ? partition.logEndOffset : endOffset;
+}
 
 export class SharePartitions implements ShareNode {
   readonly counts = noDeliveries();
@@ -86,9 +93,7 @@ export class SharePartitions implements ShareNode {
     // Another fetch may have begun to open the position since `#opening` was cleared.
     if (!isWanted || this.#opening.has(key) || !partition.isLeader || partition.leaderEpoch !== leaderEpoch) return NOT_LED;
     const stored = decodeWindow(opened.value.window);
-    // After an election that has lost records, their offsets belong to new ones.
-    const { endOffset: epochEnd } = partition.epochEnd(stored.leaderEpoch);
-    const window = windowBelow(stored, epochEnd === -1 ? partition.logEndOffset : epochEnd);
+    const window = windowBelow(stored, keptEnd(partition, stored.leaderEpoch));
     const share = new SharePartition(this, leadership, position, window);
     if (window !== stored) share.window.revision++;
     this.#open.set(key, share);

@@ -62,6 +62,8 @@ export interface PartitionProgress extends PartitionId {
   readonly topic: string;
   /** The durable state. */
   readonly window: StoredWindow;
+  /** The leader will drop the window from this offset on, because an election has lost the records. */
+  readonly keptEnd: number;
   /** Null if the leader of the partition does not respond. */
   readonly backlog: Backlog | null;
 }

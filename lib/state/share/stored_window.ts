@@ -18,6 +18,35 @@ export function windowBelow(window: StoredWindow, offset: number): StoredWindow 
   return { ...windowAt(offset), ranges };
 }
 
+/** Returns the number of unfinished records below `offset`, which must not be below the end of the window. */
+export const unfinishedBelow = ({ endOffset, ranges }: StoredWindow, offset: number): number =>
+  ranges.reduce((sum, { first, last }) => sum + last - first + 1, offset - endOffset);
+
+/**
+ * Returns a window in which a record is finished if one of the two has finished it. Other records get the state with more deliveries.
+ * Returns `own` itself if `other` adds nothing.
+ */
+export function mergedWindow(own: StoredWindow, other: StoredWindow): StoredWindow {
+  const endOffset = Math.max(own.endOffset, other.endOffset);
+  const withUnreached = ({ ranges, endOffset: first }: StoredWindow): readonly RecordRange[] =>
+    first === endOffset ? ranges : [...ranges, { first, last: endOffset - 1, state: "available", deliveries: -1, owner: "", until: 0 }];
+  const [ours, theirs] = [withUnreached(own), withUnreached(other)];
+  const ranges: RecordRange[] = [];
+  let hasNewState = endOffset > own.endOffset;
+  for (let [i, j] = [0, 0]; i < ours.length && j < theirs.length;) {
+    const [a, b] = [ours[i]!, theirs[j]!];
+    const [first, last] = [Math.max(a.first, b.first), Math.min(a.last, b.last)];
+    if (first <= last) {
+      ranges.push({ ...b.deliveries > a.deliveries ? b : a, first, last });
+      hasNewState ||= b.deliveries > a.deliveries;
+    }
+    if (a.last === last) i++;
+    else j++;
+  }
+  const merged = { endOffset, leaderEpoch: endOffset === own.endOffset ? own.leaderEpoch : other.leaderEpoch, ranges };
+  return hasNewState || unfinishedBelow(merged, endOffset) < unfinishedBelow(own, endOffset) ? merged : own;
+}
+
 export function encodeWindow({ endOffset, leaderEpoch, ranges }: StoredWindow): Uint8Array {
   const numbers = [endOffset, leaderEpoch];
   let [following, due] = [endOffset, 0];

@@ -101,8 +101,9 @@ function updated(earlier: Manifest, later: Manifest): Manifest {
     { ...group, offsets: group.offsets.filter(({ topic }) => !replaced.has(topic)) },
   ]));
   for (const group of later.groups) {
-    const old = groups.get(group.groupId) ?? { ...group, offsets: [] };
-    groups.set(group.groupId, { ...old, offsets: [...old.offsets, ...group.offsets] });
+    const old = groups.get(group.groupId);
+    if (old === undefined || old.isShare !== group.isShare) groups.set(group.groupId, group);
+    else groups.set(group.groupId, { ...group.isShare ? group : old, offsets: [...old.offsets, ...group.offsets] });
   }
   return {
     ...earlier,
@@ -130,8 +131,9 @@ export function selected(manifest: Manifest, names: readonly string[], all: read
 
 function withTopics(manifest: Manifest, names: readonly string[]): Manifest {
   const wanted = new Set(names);
-  const groups = manifest.groups.map(({ groupId, offsets }) => (
-    { groupId, settings: {}, offsets: offsets.filter(({ topic }) => wanted.has(topic)) }
+  // Without its settings, a share group would deliver delayed records at once, and drop rejected ones.
+  const groups = manifest.groups.map((group) => (
+    { ...group, settings: group.isShare ? group.settings : {}, offsets: group.offsets.filter(({ topic }) => wanted.has(topic)) }
   ));
   return {
     ...manifest,

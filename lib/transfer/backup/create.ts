@@ -1,11 +1,12 @@
-/** Creates a backup of a running cluster. Apart from the users, it needs only Kafka's own APIs. */
+/** Creates a backup of a running cluster. Apart from the users and the windows of share groups, it needs only Kafka's own APIs. */
 import { type Cluster, KafkaError, type TopicView } from "../../client/mod.ts";
 import { IoFailed } from "../../io/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import { exportUsers } from "../copy/access.ts";
-import { readGroups, withinRecords } from "../copy/groups.ts";
+import { groupIds, readGroups, withinRecords } from "../copy/groups.ts";
 import { brokersOf, openSession, type Session, withNames } from "../copy/session.ts";
 import { clusterEntries, ownSettings } from "../copy/settings.ts";
+import { readShareGroup, shareGroupWithin } from "../copy/share_groups.ts";
 import { isCompacted, replicationFactorOf, type TopicSettings, topicSettingsOf } from "../copy/topics.ts";
 import { sumOf, TransferFailed, valueOf } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
@@ -81,7 +82,9 @@ async function copyCluster(run: Run, names: readonly string[], earlier: readonly
   const { admin, work, notes } = run;
   work.begin("preparing");
   // Offsets are read before the records, so that consumers repeat records after a restore and never skip any.
-  const groups = await readGroups(run, names.length === 0);
+  const ids = await groupIds(run);
+  const groups = await readGroups(run, ids.consumer, names.length === 0);
+  const shareGroups = await work.map(ids.share, (groupId) => readShareGroup(run, groupId));
   const all = await admin.listTopics({ internal: true });
   const previous = latestCopies(earlier);
   const plans = chosenTopics(all, names).map((view): Plan => ({
@@ -112,8 +115,17 @@ async function copyCluster(run: Run, names: readonly string[], earlier: readonly
   const isSingleNode = replicas.size <= 1 && (await brokersOf(run)).length === 1;
   const topics = plans.filter(({ isDeleted }) => !isDeleted).map((plan) => topicOf(run, plan, isSingleNode));
   const byName = new Map(topics.map(({ name, partitions }) => [name, partitions]));
-  return { topics, groups: withinRecords(groups, ({ topic, partition }) => byName.get(topic)?.[partition]?.endOffset), cluster: parts };
+  const ofConsumers = withinRecords(groups, ({ topic, partition }) => byName.get(topic)?.[partition]?.endOffset);
+  const copied = new Map(plans.filter(({ isDeleted }) => !isDeleted).map((plan) => [plan.view.name, copiedRecords(plan)]));
+  const ofWorkers = shareGroups.map((group) => shareGroupWithin(group, (topic) => copied.get(topic), notes).copy)
+    .filter(({ offsets, settings }) => offsets.length > 0 || names.length === 0 && Object.keys(settings).length > 0);
+  return { topics, groups: [...ofConsumers, ...ofWorkers], cluster: parts };
 }
+
+const copiedRecords = ({ view, ranges, copies }: Plan) => ({
+  topicId: view.topicId,
+  partitions: ranges.map(({ partition, highWatermark }) => ({ end: copies[partition]!.copy.endOffset, sourceEnd: highWatermark })),
+});
 
 /** A list of topics silently lacks those that ACLs hide. A request by name is refused instead, even if the topic does not exist. */
 async function noteHiddenTopics({ admin, notes }: Session, acls: ClusterBackup["acls"]): Promise<void> {

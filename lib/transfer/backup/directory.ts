@@ -9,7 +9,8 @@ import type { Task } from "../copy/work.ts";
 import { checkPruning, pruned } from "./catalog.ts";
 import { filesOf, type FirstManifest, type Manifest, type PartitionBackup, type RecordFile, upgraded } from "./manifest.ts";
 
-const FORMAT = 2;
+/** Only a manifest with share groups has this format, because older versions would take them for consumer groups. Others have format 2. */
+const FORMAT = 3;
 const DISK_MS = 120_000;
 /** A file ends after this size. A later backup drops the files whose records the cluster has deleted. */
 const FILE_BYTES = 64 * 1024 * 1024;
@@ -137,7 +138,8 @@ export class BackupDirectory {
     await disk.syncDirectory(`${this.path}/records`, this.#deadline);
     await this.#withFile(`${this.path}/${TEMPORARY}`, "create", async (file) => {
       await file.truncate(0, this.#deadline);
-      await file.write([new TextEncoder().encode(JSON.stringify({ format: FORMAT, crc: crcOf(backup), backup }))], 0, this.#deadline);
+      const format = backup.groups.some(({ isShare }) => isShare) ? FORMAT : 2;
+      await file.write([new TextEncoder().encode(JSON.stringify({ format, crc: crcOf(backup), backup }))], 0, this.#deadline);
       await file.sync(this.#deadline);
     });
     await disk.rename(`${this.path}/${TEMPORARY}`, `${this.path}/backup-${backup.number}.json`, this.#deadline);

@@ -8,10 +8,11 @@ import { type BatchHeader, forEachBatch, isControl, readBatchHeader } from "../.
 import { addAccess, checkImports, planAccess } from "../copy/access.ts";
 import { differingKeyIn, type Original } from "../copy/continuation.ts";
 import { logOf } from "../copy/export.ts";
-import { activeGroups, commitOffsets, type GroupCopy } from "../copy/groups.ts";
+import { activeGroups, commitOffsets, FURTHER_IN_TARGET, type GroupCopy } from "../copy/groups.ts";
 import { type Imported, importedRange, importPartition, NOTHING_IMPORTED } from "../copy/import.ts";
 import { openSession, type Session, withNames } from "../copy/session.ts";
 import { addSettings, clusterEntries, settingsIn } from "../copy/settings.ts";
+import { importShareGroup } from "../copy/share_groups.ts";
 import {
   changesOf,
   changeTopic,
@@ -94,14 +95,19 @@ export async function restoreBackup(task: BackupTask, cluster: Cluster, options:
   await work.map(plans, (plan) => setTopicSettings(session, plan, views.get(plan.stored.name)!, keepsExpired));
   await importRecords(session, directory, plans, views);
   work.begin("finishing");
-  const failures = (await work.map(manifest.groups, (group) => commitOffsets(session, group).then(() => [], messageOf))).flat();
+  const failures = (await work.map(manifest.groups, (group) => restoreGroup(session, group).then(() => [], messageOf))).flat();
   await addAccess(session, access);
   if (failures.length > 0) throw new TransferFailed(withNames("Restored all but some group offsets. Run the restore again", failures));
   return { ...summaryOf(manifest), notes: notes.sentences, isComplete: notes.isComplete };
 }
 
+async function restoreGroup(session: Session, group: GroupCopy): Promise<void> {
+  if (!group.isShare) await commitOffsets(session, group);
+  else if (await importShareGroup(session, group)) session.notes.add(FURTHER_IN_TARGET, [group.groupId]);
+}
+
 function messageOf(error: unknown): readonly string[] {
-  if (error instanceof KafkaError) return [error.message];
+  if (error instanceof KafkaError || error instanceof TransferFailed) return [error.message];
   throw error;
 }
 

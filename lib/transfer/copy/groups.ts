@@ -6,26 +6,39 @@ import { type Settings, valueOf } from "./types.ts";
 
 export interface GroupCopy {
   readonly groupId: string;
+  /** Missing for a consumer group. */
+  readonly isShare?: true;
   readonly settings: Settings;
+  /** In a share group, `offset` is the start offset, and `metadata` is the whole stored window in base64. */
   readonly offsets: readonly (TopicPartition & { readonly offset: number; readonly metadata: string })[];
 }
 
-export async function readGroups({ admin, work }: Session, hasSettings: boolean): Promise<readonly GroupCopy[]> {
+export const FURTHER_IN_TARGET = "Kept offsets that are further in the target than in the source";
+
+export async function groupIds({ admin }: Session): Promise<Readonly<Record<"consumer" | "share", readonly string[]>>> {
   // One list can miss a group whose coordinator changes at that moment.
-  const ids = new Set(
-    [...await admin.listGroups(), ...await admin.listGroups()].filter(({ type }) => type.toLowerCase() !== "share").map(({ groupId }) =>
-      groupId
-    ),
-  );
-  return await work.map([...ids], async (groupId) => {
-    const [described] = hasSettings ? await admin.describeConfigs([{ type: "group", name: groupId }]) : [];
-    // Groups have no settings before Apache Kafka 4.
-    const isUnsupported = described === undefined || !described.ok && described.error.error === "INVALID_REQUEST";
+  const listed = [...await admin.listGroups(), ...await admin.listGroups()];
+  const isShare = new Map(listed.map(({ groupId, type }) => [groupId, type.toLowerCase() === "share"]));
+  const ids = [...isShare.keys()];
+  return { consumer: ids.filter((id) => !isShare.get(id)), share: ids.filter((id) => isShare.get(id)) };
+}
+
+export async function groupSettings({ admin }: Session, groupId: string): Promise<Settings> {
+  const described = (await admin.describeConfigs([{ type: "group", name: groupId }]))[0]!;
+  // Groups have no settings before Apache Kafka 4.
+  return !described.ok && described.error.error === "INVALID_REQUEST" ? {} : ownSettings(valueOf(described), "group");
+}
+
+/** Reads consumer groups. */
+export async function readGroups(session: Session, ids: readonly string[], hasSettings: boolean): Promise<readonly GroupCopy[]> {
+  const { admin, work } = session;
+  return await work.map(ids, async (groupId) => {
+    const settings = hasSettings ? await groupSettings(session, groupId) : {};
     // Leader epochs are left out: those of another cluster would look like a truncation to consumers.
     const offsets = (await admin.listGroupOffsets(groupId)).map(({ topic, partition, offset, metadata }) => (
       { topic, partition, offset, metadata: metadata ?? "" }
     ));
-    return { groupId, settings: isUnsupported ? {} : ownSettings(valueOf(described), "group"), offsets };
+    return { groupId, settings, offsets };
   });
 }
 
@@ -59,5 +72,5 @@ export async function compareOffsets({ admin }: Session, { groupId, offsets }: G
 export async function commitOffsets(session: Session, group: GroupCopy): Promise<void> {
   const { missing, isFurther } = await compareOffsets(session, group);
   for (const outcome of await session.admin.alterGroupOffsets(group.groupId, missing)) valueOf<void>(outcome);
-  if (isFurther) session.notes.add("Kept offsets that are further in the target than in the source", [group.groupId]);
+  if (isFurther) session.notes.add(FURTHER_IN_TARGET, [group.groupId]);
 }

@@ -1,17 +1,19 @@
 /** Copies any Kafka cluster into Barnabas in rounds, with the same offsets (decision 66). */
-import type { Cluster } from "../../client/mod.ts";
+import type { Cluster, TopicPartition } from "../../client/mod.ts";
 import type { Io } from "../../io/mod.ts";
 import { SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { SchemaProblem } from "../../registry/review/mod.ts";
 import { checkImports } from "../copy/access.ts";
-import { activeGroups, commitOffsets, compareOffsets, readGroups, withinRecords } from "../copy/groups.ts";
+import { activeGroups, commitOffsets, compareOffsets, groupIds, readGroups, withinRecords } from "../copy/groups.ts";
 import { Notes, openSession, type Session, withNames } from "../copy/session.ts";
+import type { ShareGroupState } from "../copy/share_groups.ts";
 import { sumOf, TransferFailed } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
 import { checkKeys, locate } from "./positions.ts";
 import { copyRecords } from "./records.ts";
 import { attempt, attemptEach, type Copy, type MirroredTopic, type Round, stop } from "./round.ts";
 import { noteMissingRegistry, SchemaReport } from "./schemas.ts";
+import { ShareGroupMirror } from "./share_groups.ts";
 import { alignTopics, createMissing, readSettings } from "./topics.ts";
 
 export interface MirrorOptions {
@@ -34,7 +36,7 @@ export interface MirrorStatus {
   readonly isCutShort: boolean;
   /** Whether the round has found nothing to copy and no problem. Stopped partitions do not count. */
   readonly isCaughtUp: boolean;
-  /** Whether a group lacks offsets because it has members in the target. */
+  /** Whether a group lacks offsets because it has members or holds records in the target. */
   readonly hasBlockedGroups: boolean;
   /** One sentence for each stopped partition. */
   readonly failures: readonly string[];
@@ -75,6 +77,7 @@ export class Mirror {
   /** The copied topics that the target has, including those that the source has deleted. */
   readonly #known = new Map<string, MirroredTopic>();
   readonly #schemas = new SchemaReport();
+  readonly #shareGroups = new ShareGroupMirror();
   #topics: readonly MirroredTopic[] = [];
 
   constructor(io: Io, source: Cluster, target: Cluster, options: MirrorOptions) {
@@ -109,6 +112,7 @@ export class Mirror {
     let [isCaughtUp, isCutShort, hasBlockedGroups] = [false, false, false];
     await attempt(round, async () => {
       if (isFull) await this.#findTopics(round);
+      const shareGroups = isFull ? await this.#shareGroups.read(round) : [];
       const located = await locate(round, this.#topics);
       isCaughtUp = this.#topics.every(isComplete);
       if (isFull) await alignTopics(round, this.#topics);
@@ -121,7 +125,7 @@ export class Mirror {
       await checkKeys(round, this.#topics, new Set(ready));
       if (!isFull) return;
       await attempt(round, () => this.#schemas.update(round, this.#topics.find(({ source }) => source.name === SCHEMAS_TOPIC)));
-      hasBlockedGroups = await this.#copyOffsets(round);
+      hasBlockedGroups = await this.#copyOffsets(round, shareGroups, new Set(located));
     });
     const copies = this.#topics.flatMap(({ copies }) => copies);
     return {
@@ -176,20 +180,27 @@ export class Mirror {
     });
   }
 
-  /** Returns `hasBlockedGroups` of the status. */
-  async #copyOffsets(round: Round): Promise<boolean> {
+  /** Returns `hasBlockedGroups` of the status. @param located the copies whose ends were read after `shareGroups`. */
+  async #copyOffsets(round: Round, shareGroups: readonly ShareGroupState[], located: ReadonlySet<Copy>): Promise<boolean> {
     const { source, target } = round;
-    const all = await readGroups(source, false);
+    const all = await readGroups(source, (await groupIds(source)).consumer, false);
     // Offsets name their topic. If the source has created it again meanwhile, they belong to the new topic.
     const sourceIds = new Map((await source.admin.listTopics()).map(({ name, topicId }) => [name, topicId]));
-    const groups = withinRecords(all, ({ topic, partition }) => {
+    const endOf = ({ topic, partition }: TopicPartition) => {
       const known = this.#known.get(topic);
       const copy = known?.isReady ? known.copies[partition] : undefined;
       return copy?.failure === null && copy.topicId === sourceIds.get(topic) ? copy.position ?? undefined : undefined;
-    });
+    };
+    const copied = new Map(this.#topics.map(({ source: { name, topicId, partitions: all }, copies }) => {
+      const partitions = all.map(({ partition }) => {
+        const copy = copies[partition];
+        return { end: endOf({ topic: name, partition }), sourceEnd: copy !== undefined && located.has(copy) ? copy.end : Infinity };
+      });
+      return [name, { topicId, partitions }];
+    }));
     const active = await activeGroups(target);
-    const blocked: string[] = [];
-    await attemptEach(round, groups, async (group) => {
+    const blocked = [...await this.#shareGroups.copy(round, shareGroups, (topic) => copied.get(topic), active)];
+    await attemptEach(round, withinRecords(all, endOf), async (group) => {
       if (!active.has(group.groupId)) await commitOffsets(target, group);
       else if ((await compareOffsets(target, group)).missing.length > 0) blocked.push(group.groupId);
     });

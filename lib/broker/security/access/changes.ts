@@ -19,6 +19,7 @@ import {
   errorName,
   ExportUsers,
   ImportRecords,
+  ImportSharePositions,
   ImportUsers,
   IncrementalAlterConfigs,
   OffsetDelete,
@@ -158,6 +159,11 @@ const CHANGES: ReadonlyMap<number, Describe<unknown, unknown>> = new Map([
   }),
   entry(ExportUsers, (_request, response) => [line("cluster", response)]),
   entry(ImportUsers, ({ credentials }, response) => credentials.map(({ user }) => line(`user:${user}`, response, { credentials: "set" }))),
+  // A mirror repeats the request in each round.
+  entry(ImportSharePositions, ({ groupId, positions }, response) => {
+    const topics = [...new Set(positions.map(({ topic }) => topic))];
+    return response.isChanged || response.errorCode !== 0 ? [line(`group:${groupId}`, response, { topics })] : [];
+  }),
   // An import has many requests for each partition. The last one has no records.
   entry(ImportRecords, ({ topic, partition, offset, records, logStartOffset }, response) => {
     return records.length === 0 ? [line(`topic:${topic}`, response, { partition, logStartOffset, logEndOffset: offset })] : [];

@@ -1,4 +1,4 @@
-/** `npm run bench`: runs all benchmarks one after the other. Takes about 25 minutes and needs an otherwise idle machine. */
+/** `npm run bench`: runs all benchmarks one after the other. Takes about 28 minutes and needs an otherwise idle machine. */
 for (
   const bench of [
     "raw_limits.ts",
@@ -7,6 +7,7 @@ for (
     "security.ts",
     "schemas.ts",
     "transactions.ts",
+    "queues.ts",
     "client.ts",
     "runtimes.ts",
     "console_sweep.ts",

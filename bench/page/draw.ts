@@ -1,6 +1,6 @@
 /** Turns results into the performance page and its plots. */
 import { median } from "../support/table.ts";
-import { type Broker, BROKERS, type Metric, type Results, RESULTS_PATH, type Row, winnerOf } from "./results.ts";
+import { type Broker, BROKERS, type Metric, QUEUES_PATH, type Results, RESULTS_PATH, type Row, winnerOf } from "./results.ts";
 
 const SECTIONS: Readonly<Record<Metric, { readonly title: string; readonly unit: string; readonly text: string }>> = {
   throughput: {
@@ -36,6 +36,19 @@ const SECTIONS: Readonly<Record<Metric, { readonly title: string; readonly unit:
     unit: "seconds",
     text:
       "The longest wait of a producer after one of three nodes is killed. Both brokers have their default timeouts. Kafka waits for `broker.session.timeout.ms` (9 s), and a lower value shortens its failover. Barnabas reacts to the closed connections, so this is its best case: [a frozen node takes longer](failover.md).",
+  },
+  "queue-throughput": {
+    title: "Queue throughput",
+    unit: "thousand records per second",
+    text:
+      "Consumers receive and accept 500,000 records of 100 B from one partition. They have joined their group before the time starts. They share one core, and can be the limit. Barnabas syncs acknowledgements to the disk.",
+  },
+  "queue-cpu": { title: "Queue CPU", unit: "µs per record", text: "Processor time of the broker during the same measurements." },
+  "queue-join": {
+    title: "Start of a worker",
+    unit: "ms",
+    text:
+      "Time from the creation of a consumer in a warm JVM to its first record, while records are waiting. Kafka can need a second heartbeat for the assignment, so a lower `group.share.heartbeat.interval.ms` (5 s) shortens its time.",
   },
 };
 
@@ -99,16 +112,36 @@ function summary(rows: readonly Row[]): string {
     (behind.length > 0 ? `\n\nKafka also has the better median in these unclear ones:\n${listed(behind)}` : "");
 }
 
-/** Returns the text of each file by its path below docs. */
-export function filesOf({ facts, rows }: Results): ReadonlyMap<string, string> {
-  const files = new Map<string, string>();
-  const sections = Object.entries(SECTIONS).map(([metric, { title, unit, text }]) => {
+/** Returns the sections for the metrics in `rows`, and adds their plots to `files`. */
+function sectionsOf(rows: readonly Row[], heading: string, files: Map<string, string>): string {
+  return Object.entries(SECTIONS).flatMap(([metric, { title, unit, text }]) => {
     const own = rows.filter((row) => row.metric === metric);
-    const [path, caption] = [`performance/${metric}.svg`, `${title} in ${unit} (${metric === "throughput" ? "more" : "less"} is better)`];
+    if (own.length === 0) return [];
+    const [path, caption] = [
+      `performance/${metric}.svg`,
+      `${title} in ${unit} (${metric.endsWith("throughput") ? "more" : "less"} is better)`,
+    ];
     files.set(path, plot(caption, own));
     const table = [`| ${unit} | ${BROKERS.join(" | ")} | rounds | winner |`, "|---|--:|--:|--:|---|", ...own.map(tableRow)];
-    return `## ${title}\n\n${text}\n\n![${caption}](${path})\n\n${table.join("\n")}`;
-  });
+    return `${heading} ${title}\n\n${text}\n\n![${caption}](${path})\n\n${table.join("\n")}`;
+  }).join("\n\n");
+}
+
+const factList = (facts: Results["facts"]): string => Object.entries(facts).map(([name, text]) => `- **${name}:** ${text}`).join("\n");
+
+const queuesPart = ({ facts, rows }: Results, files: Map<string, string>): string => `
+
+## Queues
+
+Share groups on one node, with the default settings of the brokers and the client. They have [a run of their own](${QUEUES_PATH}), and are not counted above.
+
+${factList(facts)}
+
+${sectionsOf(rows, "###", files)}`;
+
+/** Returns the text of each file by its path below docs. */
+export function filesOf({ facts, rows }: Results, queues?: Results): ReadonlyMap<string, string> {
+  const files = new Map<string, string>();
   const page = `# Performance beside Apache Kafka
 
 <!-- Generated from ${RESULTS_PATH}. Edit the text in bench/page/draw.ts. -->
@@ -119,11 +152,11 @@ Both brokers run with their default settings, and producers use \`acks=all\`. **
 
 These are short measurements on one machine, without a network. Kafka can use many cores in one node, and the JVM can get faster after a longer warm-up. Expect other ratios on large servers.
 
-${Object.entries(facts).map(([name, text]) => `- **${name}:** ${text}`).join("\n")}
+${factList(facts)}
 
 Bars show the median of the rounds. Lines and brackets show their range. The winner is unclear if the ranges overlap, or if the medians are within 10 %.
 
-${sections.join("\n\n")}
+${sectionsOf(rows, "##", files)}${queues === undefined ? "" : queuesPart(queues, files)}
 
 ## Method
 
@@ -137,6 +170,7 @@ To repeat the run, use an idle Linux machine with 30 GB of free disk space:
 \`\`\`sh
 npm run build
 npm run bench:page              # measures for about 8 minutes, and writes this page
+npm run bench:page -- --queues  # measures only the queues, for about 2 minutes
 npm run bench:page -- --redraw  # only draws the stored results
 \`\`\`
 

@@ -149,11 +149,11 @@ async function threeNodes(rounds: Rounds, folder: string): Promise<void> {
   for (const cluster of clusters) await cluster.stop();
 }
 
+const firstLine = async (...command: string[]) => (await mustRun(command)).stdout.split("\n")[0]!.trim();
+
 /** Installs missing tools, and returns the description of the machine and the versions. */
-async function setUp(folder: string, load: LoadGenerator): Promise<Results["facts"]> {
-  const firstLine = async (...command: string[]) => (await mustRun(command)).stdout.split("\n")[0]!.trim();
+async function setUp(folder: string): Promise<Results["facts"]> {
   const kafka = /kafka-clients-([\d.]+)\.jar/.exec(readdirSync(dirname(await javaTools())).join())![1];
-  const inPython = await firstLine(await python("librdkafka"), "-c", "import confluent_kafka as k; print(k.libversion()[0])");
   const kind = /\bhypervisor\b/.test(await Bun.file("/proc/cpuinfo").text()) ? "virtual cores" : "cores";
   return {
     "Date": new Date().toISOString().slice(0, 10) + (isTiny ? ", with `--tiny`: the figures mean nothing" : ""),
@@ -161,11 +161,21 @@ async function setUp(folder: string, load: LoadGenerator): Promise<Results["fact
     "System": `Linux ${release().split("-")[0]} on ${machine()}, ${await firstLine("findmnt", "-no", "FSTYPE", "-T", folder)}`,
     "Barnabas": (await firstLine(executable, "--version")).replace("barnabas ", ""),
     "Apache Kafka": `${kafka} on ${await firstLine("java", "--version")}`,
-    "Client": `librdkafka ${await load.version()}; for failover, ${inPython}`,
   };
 }
 
-export async function measure(): Promise<Results> {
+export function measure(): Promise<Results> {
+  return measureWith(async (rounds, folder) => {
+    const load = await loadGenerator();
+    const inPython = await firstLine(await python("librdkafka"), "-c", "import confluent_kafka as k; print(k.libversion()[0])");
+    await oneNode(rounds, folder, load);
+    await threeNodes(rounds, folder);
+    return `librdkafka ${await load.version()}; for failover, ${inPython}`;
+  });
+}
+
+/** Runs workloads with a temporary folder, and adds the conditions of the run. @param run returns the description of its client. */
+export async function measureWith(run: (rounds: Rounds, folder: string) => Promise<string>): Promise<Results> {
   if (process.platform !== "linux" || cpus().length < 2) throw new Error("Cannot measure: this needs Linux and at least two cores");
   if (!existsSync(executable)) throw new Error(`Cannot measure: ${executable} does not exist. Run "npm run build" first`);
   const folder = process.env["TMPDIR"] = mkdtempSync(join(tmpdir(), "bench-page-"));
@@ -175,13 +185,11 @@ export async function measure(): Promise<Results> {
     rmSync(folder, { recursive: true, maxRetries: 5 });
   });
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(1));
-  const load = await loadGenerator();
-  const facts = await setUp(folder, load);
+  const facts = await setUp(folder);
   const [rounds, stolenBefore] = [new Rounds(), stolenMicros()];
-  await oneNode(rounds, folder, load);
-  await threeNodes(rounds, folder);
+  const client = await run(rounds, folder);
   const stolenPercent = (stolenMicros() - stolenBefore) / rounds.seconds / 10_000 / cpus().length;
   const busy = `${rounds.diskWaits.filter((isQuiet) => !isQuiet).length} of ${rounds.diskWaits.length}`;
   const noise = `${stolenPercent.toFixed(1)} % steal time; ${busy} measurements began while the disk was still slow`;
-  return { facts: { ...facts, "Noise": noise }, rows: rounds.rows };
+  return { facts: { ...facts, "Client": client, "Noise": noise }, rows: rounds.rows };
 }

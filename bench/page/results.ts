@@ -2,9 +2,11 @@
 import { median } from "../support/table.ts";
 
 export const RESULTS_PATH = "performance/results.json";
+/** Share groups are measured in a run of their own. */
+export const QUEUES_PATH = "performance/queues.json";
 export const BROKERS = ["Barnabas", "Apache Kafka"] as const;
 export type Broker = typeof BROKERS[number];
-export type Metric = "throughput" | "cpu" | "latency" | "memory" | "start" | "failover";
+export type Metric = "throughput" | "cpu" | "latency" | "memory" | "start" | "failover" | `queue-${"throughput" | "cpu" | "join"}`;
 
 export interface Row {
   readonly metric: Metric;
@@ -24,5 +26,5 @@ export function winnerOf({ metric, values }: Row): { readonly broker: Broker; re
   const [low, high] = BROKERS.toSorted((a, b) => median(values[a]) - median(values[b])) as [Broker, Broker];
   const factor = median(values[high]) / median(values[low]);
   if (factor < 1.1 || Math.max(...values[low]) >= Math.min(...values[high])) return null;
-  return { broker: metric === "throughput" ? high : low, factor };
+  return { broker: metric.endsWith("throughput") ? high : low, factor };
 }

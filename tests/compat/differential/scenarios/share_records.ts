@@ -37,7 +37,9 @@ async function sessions(peer: Peer): Promise<void> {
     }
     await a.poll("nothing new");
     await a.poll("nothing new, no topics", { topics: [] });
-    await a.poll("add a partition", { topics: a.topics([], 1) });
+    // Without a record, Kafka sends the first row of the partition in any later response, when it has loaded its state.
+    await write(queue, batch(), 1);
+    await a.fetch("add a partition", { topics: a.topics([], 1) });
     await a.poll("accept", { topics: a.topics([range(0, 0, "accept")]) });
     await a.acknowledge("accept", [range(1, 1, "accept")]);
     await a.acknowledge("no topics", [], { topics: [] });

@@ -61,10 +61,13 @@ describe("kafkaErrorOf()", () => {
     expect(named.filter(([, family]) => family === "coordinator").map(([name]) => name).sort()).toEqual([
       "AddOffsetsToTxn",
       "AddPartitionsToTxn",
+      "AlterShareGroupOffsets",
       "ConsumerGroupDescribe",
       "ConsumerGroupHeartbeat",
       "DeleteGroups",
+      "DeleteShareGroupOffsets",
       "DescribeGroups",
+      "DescribeShareGroupOffsets",
       "DescribeTransactions",
       "EndTxn",
       "FindCoordinator",
@@ -77,6 +80,8 @@ describe("kafkaErrorOf()", () => {
       "OffsetCommit",
       "OffsetDelete",
       "OffsetFetch",
+      "ShareGroupDescribe",
+      "ShareGroupHeartbeat",
       "SyncGroup",
       "TxnOffsetCommit",
     ]);

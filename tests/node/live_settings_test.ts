@@ -7,6 +7,7 @@ import type { LocalPartition } from "../../lib/replication/partition/partition.t
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import type { NodeStorage } from "../../lib/storage/node_storage.ts";
 import { Broker, type FixtureRecord } from "../../mod.ts";
+import { QUEUE_BEHAVIOURS } from "../queues/live_settings.ts";
 import { nodeOf } from "../support/node_of.ts";
 import { TestClient } from "./client.ts";
 import { CLUSTER_BEHAVIOURS } from "./live_cluster_settings.ts";
@@ -350,6 +351,7 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
     expect(await node.metricRows("barnabas_group_lag_records")).toBe(0);
   },
   ...CLUSTER_BEHAVIOURS,
+  ...QUEUE_BEHAVIOURS,
 };
 
 /** Settings that only affect the executable. `tests/crash/operations_crash.ts` tests them. */

@@ -1,4 +1,5 @@
 /** A cluster with the topic `jobs`, and members of the share group `workers` that send their requests themselves. */
+import type { ConfigResource } from "../../lib/client/mod.ts";
 import { Admin } from "../../lib/connect.ts";
 import {
   ACKNOWLEDGE_TYPES,
@@ -54,7 +55,7 @@ export class Queues implements AsyncDisposable {
     return queues;
   }
 
-  async configure(configs: Configs, resource = { type: "group" as "group" | "topic", name: GROUP }): Promise<void> {
+  async configure(configs: Configs, resource: ConfigResource = { type: "group", name: GROUP }): Promise<void> {
     const changes = Object.entries(configs).map(([name, value]) => ({ name, operation: "set", value } as const));
     const [outcome] = await this.admin.alterConfigs([{ resource, changes }]);
     if (!outcome!.ok) throw outcome!.error;

@@ -17,6 +17,8 @@ const notServed: Readonly<Record<string, string>> = {};
 const COUNTS_OTHER_RECORDS = "Test848RegexBrokerResolves";
 const ATTEMPTS_MAX = 5;
 const SHARE_TESTS = "TestShareGroup";
+/** If set, only the tests of share groups run. They take seconds. */
+const onlyShareTests = process.env["FRANZ_GO_ONLY_SHARE_GROUPS"] === "1";
 
 let broker: BrokerUnderTest;
 let folder: string;
@@ -43,18 +45,20 @@ const runSuite = (flags: readonly string[]) =>
     },
   });
 
-test(`franz-go ${version} passes ${COUNTS_OTHER_RECORDS}`, async () => {
-  let output = "";
-  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    output = (await runSuite([`-test.run=^${COUNTS_OTHER_RECORDS}$`])).stdout;
-    if (output.includes(`--- PASS: ${COUNTS_OTHER_RECORDS}`)) return;
-  }
-  throw new Error(output);
-}, 600_000);
+if (!onlyShareTests) {
+  test(`franz-go ${version} passes ${COUNTS_OTHER_RECORDS}`, async () => {
+    let output = "";
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      output = (await runSuite([`-test.run=^${COUNTS_OTHER_RECORDS}$`])).stdout;
+      if (output.includes(`--- PASS: ${COUNTS_OTHER_RECORDS}`)) return;
+    }
+    throw new Error(output);
+  }, 600_000);
+}
 
 test(`franz-go ${version} passes its own suite`, async () => {
   const skip = [...Object.keys(notServed), COUNTS_OTHER_RECORDS].map((name) => `^${name}$`).join("|");
-  const { stdout, stderr } = await runSuite([`-test.skip=${skip}`]);
+  const { stdout, stderr } = await runSuite([onlyShareTests ? `-test.run=^${SHARE_TESTS}` : `-test.skip=${skip}`]);
   const events = stdout.split("\n").filter((line) => line.startsWith("{")).map((line) => JSON.parse(line) as Event);
   const ended = (
     action: string,
@@ -69,5 +73,5 @@ test(`franz-go ${version} passes its own suite`, async () => {
   // These tests skip themselves if the broker lacks a version of ShareFetch or ShareAcknowledge.
   expect(events.filter((e) => e.Action === "skip" && e.Test?.startsWith(SHARE_TESTS)).map((e) => e.Test)).toEqual([]);
   expect(ended("pass").filter((name) => name.startsWith(SHARE_TESTS))).not.toEqual([]);
-  expect(ended("pass").length, stdout.slice(-2000) + stderr.slice(-2000)).toBeGreaterThan(100);
+  expect(ended("pass").length, stdout.slice(-2000) + stderr.slice(-2000)).toBeGreaterThan(onlyShareTests ? 3 : 100);
 }, 600_000);

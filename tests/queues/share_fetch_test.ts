@@ -79,6 +79,15 @@ test("a released record waits for its back-off, also after a restart", async () 
   expect(await after.jobs()).toEqual(["a#2"]);
 });
 
+test("a stop of the node uses up no delivery", async () => {
+  await using queues = await Queues.start({ group: { "share.delivery.count.limit": "1" } });
+  await queues.produce(["a"]);
+  await (await queues.member("one")).fetch();
+  await queues.cluster.stop(1);
+  await queues.cluster.start(1);
+  expect(await (await queues.member("one")).jobs({ maxWaitMs: 5_000 })).toEqual(["a#1"]);
+});
+
 test("with read_committed, a group waits for an open transaction, and gets neither aborted records nor markers", async () => {
   await using queues = await Queues.start({ group: { "share.isolation.level": "read_committed" } });
   await using producer = await Producer.connect({ bootstrapServers: queues.cluster.bootstrapServers, transactionalId: "t" });
@@ -143,8 +152,7 @@ test("another node names the leader, and the next leader delivers what was not a
   expect(await before.acknowledge(["accept", 1])).toBe("NONE");
   await queues.cluster.stop(leader);
   await queues.cluster.until(({ topics }) => ![leader, -1].includes(topics.get(TOPIC)!.partitions[0]!.leader));
-  // Whether the delivery counts depends on whether the release of the closed session was stored.
-  expect((await (await queues.member("one")).jobs(PATIENT)).map((job) => job[0])).toEqual(["a", "c"]);
+  expect(await (await queues.member("one")).jobs(PATIENT)).toEqual(["a#1", "c#1"]);
 });
 
 test("a forwarding listener waits at all leaders, takes acknowledgements, and passes a disconnect on", async () => {

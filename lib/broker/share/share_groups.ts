@@ -129,6 +129,8 @@ export class Shares implements ShareGroups {
   async releaseAll(groupId: string, memberId: string, partitions: readonly PartitionId[]): Promise<void> {
     const call = callUntil(this.#services.io.deadlines.in("share.release", QUESTION_MS));
     const { byLeader } = this.#byLeader(partitions, true);
+    // A stop ends the locks of this node anyway, and must not use up a delivery.
+    if (this.#isStopping) byLeader.delete(this.#services.nodeId);
     await Promise.all(Array.from(byLeader, ([node, own]) => this.#leader.release.at(node, { groupId, memberId, partitions: own }, call)));
   }
 

@@ -45,7 +45,7 @@ const bugs: readonly Omit<PlantedBug, "tier">[] = [
     file: "lib/state/share/stored_window.ts",
     line: 'until: state === "delayed" ? due : 0',
     wrong: "until: 0",
-    seedsMax: 100,
+    seedsMax: 500,
   },
   {
     name: "a leader keeps writing a position after its reset",

@@ -1,6 +1,6 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { Consumer } from "../../lib/connect.ts";
-import { PATIENT, Queues, text } from "./setup.ts";
+import { PATIENT, Queues, text, TOPIC } from "./setup.ts";
 
 const FLAG = { "errors.deadletterqueue.group.enable": "true" };
 const DEAD_LETTERS = { "errors.deadletterqueue.topic.name": "dlq.workers", "errors.deadletterqueue.copy.record.enable": "true" };
@@ -87,6 +87,39 @@ test("a record that fits into its topic only with compression gets a dead letter
   await member.fetch();
   await member.acknowledge(["reject", 0]);
   expect((await deadLetters(queues, 1))[0]!.value).toHaveLength(2_000_000);
+});
+
+test("records that cannot be decoded get dead letters without content, and hold up no others", async () => {
+  await using queues = await Queues.start({ group: DEAD_LETTERS, broker: { "memory.limit.bytes": String(256 * 1024 * 1024) } });
+  await queues.admin.createTopics([{ name: "dlq.workers", configs: FLAG }]);
+  await queues.produce([{ offsetDelta: 1_000 }, "x"], 0, { compression: "gzip" });
+  await queues.produce(["a".repeat(5_000_000)], 0, { compression: "gzip" });
+  await queues.produce(["b"]);
+  const member = await queues.member("one");
+  expect(await member.jobs()).toHaveLength(4);
+  await member.acknowledge(["reject", 0, 3]);
+  const letters = (await deadLetters(queues, 4)).map(({ value, headers }) => [headers["__dlq.errors.offset"], value]);
+  expect(letters).toEqual([["0", null], ["1", null], ["2", null], ["3", "b"]]);
+});
+
+test("a dead letter waits while the high watermark of a new leader is below its record", async () => {
+  await using queues = await Queues.start({ group: DEAD_LETTERS });
+  await queues.admin.createTopics([{ name: "dlq.workers", configs: FLAG }]);
+  await queues.produce(["a"]);
+  const member = await queues.member("one");
+  await member.fetch();
+  const { io, partitions } = queues.cluster.node(1).services;
+  const partition = partitions.byName(TOPIC, 0)!;
+  const read = partition.read.bind(partition);
+  let [staleReads, hadTurn] = [0, false];
+  // The high watermark can only rise in a later turn of the event loop.
+  spyOn(partition, "read").mockImplementation(async (request, deadline) => {
+    if (hadTurn || ++staleReads === 100) return await read(request, deadline);
+    io.timers.soon(() => void (hadTurn = true));
+    return { ...await read({ ...request, fetchOffset: 1 }, deadline), highWatermark: 0 };
+  });
+  await member.acknowledge(["reject", 0]);
+  expect([(await deadLetters(queues, 1))[0]!.value, staleReads]).toEqual(["a", 1]);
 });
 
 test("a dead letter waits for its topic and through a restart, while other records pass", async () => {

@@ -6,13 +6,18 @@ import { resolveTopicConfig, type ShareGroupConfig } from "../../config/mod.ts";
 import { type Deadline, InvariantBroken, timestampSearchBytes } from "../../io/mod.ts";
 import {
   baseOffsetOf,
+  CorruptRecords,
   DEAD_LETTER_HEADERS,
-  decodeBatch,
   type DecodedRecord,
+  DecompressionLimitExceeded,
   encodeBatch,
   forEachBatch,
+  forEachRecord,
   lastOffsetOf,
   type NewRecord,
+  readBatchHeader,
+  readHeaders,
+  recordsPayload,
 } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { featureLevel, refused, type Row, type TopicImage } from "../../state/mod.ts";
@@ -64,6 +69,10 @@ export async function writeDeadLetters(services: Services, dead: DeadRecords, de
     const topic = found.value;
     const { maxMessageBytes } = resolveTopicConfig(topic.configs, services.settings).batch;
     const { letters, endOffset } = await readLetters(services, dead, Math.min(BATCH_BYTES, maxMessageBytes / 2), deadline);
+    // The caller would otherwise repeat this read without a pause, and the node could never learn the high watermark.
+    if (endOffset <= dead.ranges[0]!.first) {
+      return refused("OFFSET_NOT_AVAILABLE", `Cannot write dead letters to "${name}": the new leader waits for its replicas`);
+    }
     if (letters.length === 0) return { ok: true, value: endOffset };
     const plain = encodeBatch({ records: letters });
     // The producer may have compressed a record that is too large otherwise.
@@ -102,27 +111,64 @@ async function readLetters({ io, memory }: Services, dead: DeadRecords, bytesMax
   const batches: number[] = [];
   forEachBatch(bytes, (at) => void batches.push(at));
   const letters: NewRecord[] = [];
-  let [next, size] = [0, 0];
+  let [next, size, decodedBytes] = [0, 0, 0];
   const rangeFrom = (offset: number): RecordRange | undefined => {
     while (next < ranges.length && ranges[next]!.last < offset) next++;
     return ranges[next];
   };
   for (const at of batches) {
     if ((rangeFrom(baseOffsetOf(bytes, at))?.first ?? Infinity) > lastOffsetOf(bytes, at)) continue;
-    for (const record of decodeBatch(bytes, at, timestampSearchBytes(memory.limitBytes))) {
-      const range = rangeFrom(record.offset);
-      if (range === undefined || range.first > record.offset) continue;
-      const letter = letterOf(record, range, dead, Math.floor(io.clock.wall()));
+    // A letter keeps its whole decompressed batch in memory.
+    if (decodedBytes > READ_BYTES) return { letters, endOffset: baseOffsetOf(bytes, at) };
+    let endOffset: number | null = null;
+    decodedBytes += visitRecords(bytes, at, timestampSearchBytes(memory.limitBytes), (offset, content) => {
+      const range = rangeFrom(offset);
+      if (range === undefined || range.first > offset) return range !== undefined;
+      const letter = letterOf({ ...content(), offset }, range, dead, Math.floor(io.clock.wall()));
       size += sizeOf(letter);
-      if (size > bytesMax && letters.length > 0) return { letters, endOffset: record.offset };
-      letters.push(letter);
-    }
+      if (size > bytesMax && letters.length > 0) endOffset = offset;
+      else letters.push(letter);
+      return endOffset === null;
+    });
+    if (endOffset !== null) return { letters, endOffset };
   }
   // Without a batch, compaction has removed all records up to the high watermark.
   return { letters, endOffset: batches.length === 0 ? read.highWatermark : lastOffsetOf(bytes, batches.at(-1)) + 1 };
 }
 
-function letterOf(record: DecodedRecord, range: RecordRange, { groupId, config, partition }: DeadRecords, timestamp: number): NewRecord {
+type Content = Pick<DecodedRecord, "key" | "value" | "headers">;
+
+/**
+ * Visits the records of a batch until `visit` returns false, and returns the decoded bytes. A compressed batch was not checked when it was
+ * produced. Records that cannot be decoded have no content: otherwise they would hold up all later dead letters for ever.
+ */
+function visitRecords(bytes: Uint8Array, at: number, bytesMax: number, visit: (offset: number, content: () => Content) => boolean): number {
+  const header = readBatchHeader(bytes, at);
+  const last = lastOffsetOf(bytes, at);
+  let next = header.baseOffset;
+  try {
+    const payload = recordsPayload(bytes, at, header, bytesMax);
+    forEachRecord(payload, 0, payload.length, header.recordCount, (view) => {
+      const offset = header.baseOffset + view.offsetDelta;
+      if (offset < next || offset > last) throw new CorruptRecords(`Cannot read a record: its batch has no place for offset ${offset}`);
+      const continues = visit(offset, () => ({ key: view.key, value: view.value, headers: readHeaders(payload, view) }));
+      next = offset + 1;
+      return continues;
+    });
+    return payload.length;
+  } catch (error) {
+    if (!(error instanceof CorruptRecords || error instanceof DecompressionLimitExceeded)) throw error;
+    while (next <= last && visit(next, () => ({ key: null, value: null, headers: [] }))) next++;
+    return bytesMax;
+  }
+}
+
+function letterOf(
+  record: Omit<DecodedRecord, "timestamp">,
+  range: RecordRange,
+  { groupId, config, partition }: DeadRecords,
+  timestamp: number,
+): NewRecord {
   const names = DEAD_LETTER_HEADERS;
   const origin = {
     [names.topic]: partition.topic,

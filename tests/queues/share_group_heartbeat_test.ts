@@ -43,6 +43,15 @@ test("with the start `latest`, a member gets what is written after its heartbeat
   expect(await queues.offsets()).toEqual([[1, 1], [0, 1], [0, 1]]);
 });
 
+test("a topic that a member has waited for is read in full, even if a new member sees it first", async () => {
+  await using queues = await Queues.start({ group: LATEST });
+  await (await queues.member("one")).heartbeat(0, ["later"]);
+  await queues.admin.createTopics([{ name: "later", partitions: 1 }]);
+  await queues.produce(["created"], 0, {}, "later");
+  await (await queues.member("two")).heartbeat(0, ["later"]);
+  expect(await queues.offsets()).toEqual([[0, 1]]);
+});
+
 test("with a duration as its start, a group begins at the first record that is this new", async () => {
   await using queues = await Queues.start({ partitions: 2, group: { "share.auto.offset.reset": "by_duration:PT1H30M" } });
   const hoursAgo = (hours: number) => ({ timestamp: Date.now() - hours * 3_600_000 });

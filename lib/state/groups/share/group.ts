@@ -129,7 +129,7 @@ export class ShareGroup {
       if (topic === undefined) return [];
       const { topicId, partitions: { length: total } } = topic;
       if (total <= PARTITIONS_MIN) return [{ topicId, first: 0, count: total, total }];
-      const places = this.#subscribersOf(name);
+      const places = this.subscribersOf(name);
       const count = Math.min(total, Math.max(PARTITIONS_MIN, 2 * Math.ceil(total / places.size)));
       return [{ topicId, first: count === total ? 0 : Math.floor(places.get(member)! * total / places.size), count, total }];
     });
@@ -157,7 +157,7 @@ export class ShareGroup {
     return this.#pending.get(key) ?? this.#durable.get(key);
   }
 
-  #subscribersOf(topic: string): ReadonlyMap<ShareMember, number> {
+  subscribersOf(topic: string): ReadonlyMap<ShareMember, number> {
     if (!this.#subscribers.has(topic)) {
       const members = [...this.members.values()].filter(({ stored }) => stored.topicNames.includes(topic));
       this.#subscribers.set(topic, new Map(members.map((member, at) => [member, at])));

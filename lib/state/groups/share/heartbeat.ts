@@ -98,11 +98,12 @@ function newTopics(
   subscribedBefore: ReadonlySet<string>,
   command: ShareHeartbeatCommand,
 ): ShareGroupRecord[] {
+  const known = new Set(group.topics?.map(({ topicId }) => topicId));
   const topics = member.stored.topicNames.flatMap((name) => {
     const topic = command.clusterTopics.byName.get(name);
-    return topic === undefined
-      ? []
-      : [{ topicId: topic.topicId, partitionCount: subscribedBefore.has(name) ? 0 : topic.partitions.length }];
+    if (topic === undefined || known.has(topic.topicId)) return [];
+    const wasAwaited = subscribedBefore.has(name) || group.subscribersOf(name).size > 1;
+    return [{ topicId: topic.topicId, partitionCount: wasAwaited ? 0 : topic.partitions.length }];
   });
   return withTopics(group, topics);
 }

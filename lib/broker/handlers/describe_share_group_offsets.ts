@@ -45,15 +45,16 @@ async function describe({ groupId, topics }: Group, context: RequestContext): Pr
   const byTopic = Map.groupBy(progress.value ?? [], ({ topic }) => topic);
   const wanted = topics ?? Array.from(byTopic, ([topicName, own]) => ({ topicName, partitions: own.map(({ partition }) => partition) }))
     .filter(({ topicName }) => maySee(context, "topic", topicName));
+  const indexed = new Map(Array.from(byTopic, ([name, own]) => [name, new Map(own.map((row) => [row.partition, row]))]));
   const rows = wanted.map(({ topicName, partitions }) => {
     const error = topicDenial(context, "describe", topicName);
-    const known = new Map(error === null ? byTopic.get(topicName)?.map((row) => [row.partition, row]) : []);
+    const known = error === null ? indexed.get(topicName) : undefined;
     return {
       topicName,
       topicId: error === null ? image.topics.get(topicName)?.topicId ?? ZERO_UUID : ZERO_UUID,
       partitions: partitions.map((index) => ({
         partitionIndex: index,
-        ...offsetsOf(known.get(index)),
+        ...offsetsOf(known?.get(index)),
         errorCode: errorCode(error ?? "NONE"),
       })),
     };

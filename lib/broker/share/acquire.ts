@@ -3,6 +3,7 @@
  * in one synchronous step, so a failed read leaves no locks behind.
  */
 import type { ShareGroupConfig } from "../../config/mod.ts";
+import { type Io, nextTurn } from "../../io/mod.ts";
 import {
   AbortedTransactions,
   addInt64,
@@ -32,6 +33,8 @@ const READS_MAX = 16;
 const READ_BYTES_MIN = 4 * 1024;
 /** A batch that grows beyond this size is not decoded. All of its records then wait for its largest timestamp. */
 const DECOMPRESSED_BYTES_MAX = 16 * 1024 * 1024;
+/** After decoding this much, a fetch lets other requests run. A few KB of the log can grow to gigabytes. */
+const DECODED_BYTES_PER_TURN = 4 * 1024 * 1024;
 /** A smaller batch is always sent whole. */
 const TRIMMED_BYTES_MIN = 8 * 1024;
 
@@ -43,6 +46,8 @@ export interface ResponseBytes {
   /** The memory that was reserved for the fetch, and what its records occupy. */
   readonly granted: number;
   held: number;
+  /** The bytes that were decoded since other requests last had a turn. */
+  decoded: number;
 }
 
 /** Returns how many bytes to read for `records` records. */
@@ -59,6 +64,7 @@ export async function acquire(
   batches: Uint8Array[],
   size: ResponseBytes,
   call: ShareCall,
+  io: Io,
 ): Promise<void> {
   const isWanted = () => !call.isGone && share.now.mono < call.deadline.at && share.refresh() && share.hasLease;
   let from = 0;
@@ -87,12 +93,16 @@ export async function acquire(
       const added = batches.slice(before);
       const isShared = added.some(({ buffer }) => chunks.some((chunk) => chunk.buffer === buffer));
       size.held += isShared ? byteLength : added.reduce((sum, { length }) => sum + length, 0);
-      if (!isShared) continue;
-      bufferRef.retain();
-      call.holdUntilSent(bufferRef);
+      if (isShared) {
+        bufferRef.retain();
+        call.holdUntilSent(bufferRef);
+      }
     } finally {
       bufferRef.release();
     }
+    if (size.decoded < DECODED_BYTES_PER_TURN) continue;
+    size.decoded = 0;
+    await nextTurn(io);
   }
 }
 
@@ -110,7 +120,7 @@ function offerAll(
   for (const chunk of read.records.chunks) {
     forEachBatch(chunk, (at, bytes) => {
       if (size.sent > 0 && size.sent + bytes > size.max) claim.isClosed = true;
-      if (claim.isClosed || claim.wanted <= 0) return;
+      if (claim.isClosed || claim.wanted <= 0 || size.decoded >= DECODED_BYTES_PER_TURN) return;
       const header = readBatchHeader(chunk, at);
       const span = { first: Math.max(from, header.baseOffset), last: header.baseOffset + header.lastOffsetDelta };
       const wantedBefore = claim.wanted;
@@ -119,7 +129,7 @@ function offerAll(
       if (!aborted.isVisible(chunk, at) || header.recordCount === 0) return window.finish(span);
       share.bytesPerRecord = bytes / header.recordCount;
       const batch = chunk.subarray(at, at + bytes);
-      offerBatch({ window, claim, rules, now }, batch, header, span);
+      size.decoded += offerBatch({ window, claim, rules, now }, batch, header, span);
       const count = wantedBefore - claim.wanted;
       if (count === 0) return;
       const isMostlyUnused = bytes >= TRIMMED_BYTES_MIN && count < header.recordCount / 2 && compressionOf(header) === "none";
@@ -138,17 +148,20 @@ interface Offer {
   readonly now: Now;
 }
 
-/** Decodes a batch only if compaction has removed some of its records, or if some of them are delayed. */
-function offerBatch({ window, claim, rules, now }: Offer, batch: Uint8Array, header: BatchHeader, { first, last }: Span): void {
+/** Decodes a batch only if compaction has removed some of its records, or if some of them are delayed. Returns the decoded bytes. */
+function offerBatch({ window, claim, rules, now }: Offer, batch: Uint8Array, header: BatchHeader, { first, last }: Span): number {
   const dueAt = (timestamp: Int64) => rules.isDelayed ? Math.min(Number.MAX_SAFE_INTEGER, toNumberOrInfinity(timestamp)) : 0;
   const hasDelays = last >= window.endOffset && dueAt(header.maxTimestamp) > now.wall;
-  if (hasDelays || header.recordCount <= header.lastOffsetDelta) {
+  const decodes = hasDelays || header.recordCount <= header.lastOffsetDelta;
+  if (decodes) {
     try {
       const payload = recordsPayload(batch, 0, header, DECOMPRESSED_BYTES_MAX);
       let isStopped = false;
       forEachRecord(payload, 0, payload.length, header.recordCount, ({ offsetDelta, timestampDelta }) => {
         const offset = header.baseOffset + offsetDelta;
         if (offset < first) return;
+        // A compressed batch was not checked when it was produced. Its offsets must not finish the records of other batches.
+        if (offset > last) throw new CorruptRecords(`Cannot read a record: its batch has no place for offset ${offset}`);
         window.finish({ first, last: offset - 1 });
         const timestamp = hasLogAppendTime(header) ? header.maxTimestamp : addInt64(header.baseTimestamp, timestampDelta);
         window.offer(claim, { first: offset, last: offset }, dueAt(timestamp), rules, now);
@@ -157,11 +170,12 @@ function offerBatch({ window, claim, rules, now }: Offer, batch: Uint8Array, hea
         return !isStopped;
       });
       if (!isStopped) window.finish({ first, last });
-      return;
+      return payload.length;
     } catch (error) {
       // The client gets the batch as it is, and reports the offsets without a record.
       if (![CorruptRecords, DecompressionLimitExceeded, CompressionUnavailable].some((type) => error instanceof type)) throw error;
     }
   }
   window.offer(claim, { first, last }, dueAt(header.maxTimestamp), rules, now);
+  return decodes ? DECOMPRESSED_BYTES_MAX : 0;
 }

@@ -68,6 +68,8 @@ const INSPECT = {
 };
 const FENCE = { name: "PeerShareFence", apiKey: 10_107, request: { writers: array(uuid) }, result: {} };
 
+const DISPLACED: Outcome = { error: "KAFKA_STORAGE_ERROR", message: "The partition has left the memory of this node: try again" };
+
 const ok = <T>(value: T): Row<T> => ({ ok: true, value });
 
 export const failed = ({ topicId, partition }: PartitionId, { error, message }: Outcome): Received => (
@@ -136,12 +138,16 @@ type AcquireRequest = ReadStruct<typeof ACQUIRE.request>;
 
 /** Returns the partitions that have records or an error. */
 async function acquireAll(shares: SharePartitions, request: AcquireRequest, call: ShareCall): Promise<readonly Received[]> {
-  const opened = await Promise.all(request.partitions.map((id) => shares.open(request.groupId, id)));
+  // Those in memory are looked up first. Otherwise one that was displaced a moment ago would displace the next, and so on.
+  const known = request.partitions.map((id) => [shares.find(request.groupId, id)].find((share) => share?.refresh()));
+  const opened = await Promise.all(request.partitions.map((id, at) => known[at] ? ok(known[at]) : shares.open(request.groupId, id)));
   const rows: Received[] = [];
   const open: SharePartition[] = [];
   for (const [at, row] of opened.entries()) {
     const problem = row.ok ? row.value.storeProblem : null;
     if (!row.ok) rows.push(failed(request.partitions[at]!, row));
+    // Without an error, the fetch would open the partition again at once, and displace another one of its own.
+    else if (row.value.isClosed) rows.push(failed(row.value.position, DISPLACED));
     else if (problem === null) open.push(row.value);
     else {rows.push(
         failed(row.value.position, { error: "COORDINATOR_NOT_AVAILABLE", message: `Cannot store the group's position: ${problem}` }),
@@ -165,13 +171,13 @@ async function acquireFrom({ services }: SharePartitions, ready: readonly ShareP
   const until = narrow(call.deadline, "share.memory", io.clock.mono(), request.waitMs);
   const granted = await fetchBudget.take(wanted, call.connection, until, batchBytes, call);
   if (granted === 0) return rows;
-  const size: ResponseBytes = { max, sent: 0, granted, held: 0 };
+  const size: ResponseBytes = { max, sent: 0, granted, held: 0, decoded: 0 };
   let left = request.maxRecords;
   for (const share of ready.filter((_, at) => confirmed[at])) {
     if (left <= 0) break;
     const claim: Claim = { owner: request.memberId, wanted: left, isRecordLimit: request.isRecordLimit, isClosed: false, acquired: [] };
     const records: Uint8Array[] = [];
-    const problem = await share.inTurn(() => acquire(share, claim, records, size, call)).then(
+    const problem = await share.inTurn(() => acquire(share, claim, records, size, call, io)).then(
       () => share.isClosed ? NOT_LEADER : null,
       (error: Error): Outcome => ({ error: kafkaErrorOf(error, "fetch"), message: error.message }),
     );

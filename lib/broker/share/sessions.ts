@@ -78,6 +78,10 @@ export class ShareSessions {
     return session;
   }
 
+  partitionsOf(groupId: string, memberId: string): Iterable<PartitionId> {
+    return this.#sessions.get(sessionKey(groupId, memberId))?.partitions.values() ?? [];
+  }
+
   /** Returns the session of a request that does not open one, and advances its epoch. */
   next(groupId: string, memberId: string, epoch: number): ShareSession | KafkaErrorName {
     const session = this.#sessions.get(sessionKey(groupId, memberId));
@@ -88,7 +92,10 @@ export class ShareSessions {
     return session;
   }
 
-  /** Counts the memory of a session after its partitions have changed. Returns false if it has grown too much: the caller must close it. */
+  /**
+   * Counts the memory of a session after its partitions have changed. Returns false if it has grown too much: the caller must close it.
+   * Far larger sessions make room, so that a few of them cannot keep all others out. Their members keep their locks.
+   */
   resized(changed: ShareSession): boolean {
     const session = this.#current(changed);
     if (session === null) return true;
@@ -96,7 +103,12 @@ export class ShareSessions {
     const added = bytes - session.bytes;
     this.#bytes += added;
     session.bytes = bytes;
-    return added <= 0 || this.#bytes <= this.#limits.bytesMax;
+    if (added <= 0) return true;
+    for (const other of this.#sessions.values()) {
+      if (this.#bytes <= this.#limits.bytesMax) break;
+      if (other.bytes > 2 * bytes) this.#remove(other);
+    }
+    return this.#bytes <= this.#limits.bytesMax;
   }
 
   /** Ends a session, and releases its records. */

@@ -172,8 +172,10 @@ export class Shares implements ShareGroups {
     deadline: Deadline,
   ): Promise<Outcome> {
     const { groups, controller: { image } } = this.#services;
-    const topics = changed.map(({ topicId }) => ({ topicId, partitionCount: image.topicById(topicId)?.partitions.length ?? 0 }));
-    const positions = changed.map(({ topicId, partition, window }) => ({ topicId, partition, window: encodeWindow(window) }));
+    // Each position becomes a record with the id of the group, so a request must not be able to repeat one.
+    const distinct = [...new Map(changed.map((one) => [keyOf(one), one])).values()];
+    const topics = distinct.map(({ topicId }) => ({ topicId, partitionCount: image.topicById(topicId)?.partitions.length ?? 0 }));
+    const positions = distinct.map(({ topicId, partition, window }) => ({ topicId, partition, window: encodeWindow(window) }));
     return await groups.changeSharePositions(groupId, { change: "reset", topics, positions }, deadline);
   }
 

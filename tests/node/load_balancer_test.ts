@@ -1,5 +1,5 @@
 /** Tests a cluster whose nodes all advertise the address of one load balancer, so that each of them appears as broker 1. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { errorCounterOf } from "../../lib/broker/connections/reply_errors.ts";
 import { nextTurn } from "../../lib/io/mod.ts";
 import {
@@ -10,8 +10,10 @@ import {
   DescribeConfigs,
   errorName,
   FindCoordinator,
+  ShareFetch,
   TRANSACTIONS_TOPIC,
 } from "../../lib/protocol/mod.ts";
+import { PeerNetwork } from "../../lib/peers/peer_network.ts";
 import { aclRequests, completed, OPEN_APIS, TOPICS } from "../security/acl_requests.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { TestClient } from "./client.ts";
@@ -93,6 +95,21 @@ test("every node compares the cluster id in ApiVersions, and accepts a node id t
     const errors = [await errorFor(clusterId, 1), await errorFor(clusterId, 0), await errorFor("another", 1)];
     expect(errors).toEqual(["NONE", "NONE", "REBOOTSTRAP_REQUIRED"]);
   }
+});
+
+test("a node that is cut off from a partition's leader closes the connection of a share consumer", async () => {
+  const topic = { name: "jobs", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] };
+  await clients[0]!.call(CreateTopics, { topics: [topic], timeoutMs: 10_000 });
+  await cluster.until(({ topics }) => topics.has("jobs"));
+  const { topicId, partitions } = cluster.node(1).controller.image.topics.get("jobs")!;
+  const { leader } = partitions[0]!;
+  const node = cluster.ids.find((id) => id !== leader && id !== cluster.controllerId)!;
+  using client = await TestClient.connect({ address: cluster.address(node) });
+  const request = { groupId: "queue", memberId: "one", maxWaitMs: 0, minBytes: 0, maxRecords: 0, batchSize: 0, forgottenTopicsData: [] };
+  const topics = [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] }];
+  expect((await client.call(ShareFetch, { ...request, shareSessionEpoch: 0, topics })).errorCode).toBe(0);
+  using _cut = spyOn(PeerNetwork.prototype, "isCutOff").mockImplementation((other) => other === leader);
+  await expect(client.call(ShareFetch, { ...request, shareSessionEpoch: 1, topics: [] })).rejects.toThrow("the connection is closed");
 });
 
 test("another node describes its settings while the broker that the client sees is down", async () => {

@@ -99,7 +99,7 @@ function problemOf(request: ShareFetchRequest): Outcome | null {
     : null;
 }
 
-const namedPartitions = ({ topics }: ShareFetchRequest): readonly PartitionId[] =>
+export const namedPartitions = ({ topics }: ShareFetchRequest): readonly PartitionId[] =>
   topics.flatMap(({ topicId, partitions }) => partitions.map(({ partitionIndex: partition }) => ({ topicId, partition })));
 
 /** Adds and removes partitions. Returns false if the session is too large. */

@@ -70,6 +70,8 @@ const FENCE = { name: "PeerShareFence", apiKey: 10_107, request: { writers: arra
 
 const DISPLACED: Outcome = { error: "KAFKA_STORAGE_ERROR", message: "The partition has left the memory of this node: try again" };
 
+const unstored = (cause: string): Outcome => ({ error: "COORDINATOR_NOT_AVAILABLE", message: `Cannot store the position: ${cause}` });
+
 const ok = <T>(value: T): Row<T> => ({ ok: true, value });
 
 export const failed = ({ topicId, partition }: PartitionId, { error, message }: Outcome): Received => (
@@ -149,9 +151,7 @@ async function acquireAll(shares: SharePartitions, request: AcquireRequest, call
     // Without an error, the fetch would open the partition again at once, and displace another one of its own.
     else if (row.value.isClosed) rows.push(failed(row.value.position, DISPLACED));
     else if (problem === null) open.push(row.value);
-    else {rows.push(
-        failed(row.value.position, { error: "COORDINATOR_NOT_AVAILABLE", message: `Cannot store the group's position: ${problem}` }),
-      );}
+    else rows.push(failed(row.value.position, unstored(problem)));
   }
   try {
     const ready = open.filter((share) => share.next() !== null);

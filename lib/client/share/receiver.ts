@@ -18,8 +18,6 @@ import type { ShareSettings } from "./settings.ts";
 const TURN_MS = 100;
 /** Shortest wait of a fetch that may delay acknowledgements. */
 const WAIT_MS_MIN = 10;
-/** Time after which a leader that does not answer no longer keeps the others from fetching. */
-const OVERDUE_MS = 2_000;
 /** Longest time that an acquired record waits for the application. */
 const BUFFERED_MS_MAX = 5_000;
 /** Longest time without a request in a session that holds locks. */
@@ -66,7 +64,7 @@ export class Receiver {
   }
 
   get isFetching(): boolean {
-    return this.#all.some(({ inFlight }) => inFlight !== null && inFlight.maxRecords > 0);
+    return this.#all.some(({ inFlight }) => inFlight !== null && inFlight.maxRecords > 0 && !inFlight.isOverdue);
   }
 
   /** Whether each leader has had no record for a whole `fetchMaxWaitMs`. */
@@ -132,9 +130,12 @@ export class Receiver {
   }
 
   async #closeSession(session: ShareSession, deadline: Deadline, why: KafkaError): Promise<void> {
-    const isBusy = () => session.inFlight !== null || session.hasQueued("outcomes") || session.hasQueued("renewals");
+    // Only acknowledgements are worth waiting for a silent leader. Closing the connection also releases the records.
+    const isBusy = ({ inFlight } = session) =>
+      inFlight !== null && (inFlight.hasAcknowledgements || !inFlight.isOverdue) ||
+      session.hasQueued("outcomes") || session.hasQueued("renewals");
     while (isBusy()) if (!await this.#changed.wait(this.#io, deadline)) return;
-    void session.close(why);
+    if (session.inFlight === null) void session.close(why);
     while (isBusy()) if (!await this.#changed.wait(this.#io, deadline)) return;
   }
 
@@ -158,7 +159,7 @@ export class Receiver {
   /** Divides `demand` among the leaders. A leader without a backlog gets one record, so that its long poll leaves the rest to others. */
   #startFetches(demand: number): void {
     const now = this.#io.clock.mono();
-    const active = this.#all.filter(({ wanted, inFlight }) => inFlight === null ? wanted.size > 0 : now < inFlight.dueAt + OVERDUE_MS);
+    const active = this.#all.filter(({ wanted, inFlight }) => inFlight === null ? wanted.size > 0 : !inFlight.isOverdue);
     const withBacklog = active.filter(({ hasBacklog }) => hasBacklog).length;
     let free = active.reduce((left, { inFlight }) => left - (inFlight?.maxRecords ?? 0), demand);
     const ready = active

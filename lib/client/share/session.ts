@@ -12,6 +12,8 @@ import { type Acknowledgements, type Lock, PartitionLocks, type Queue, type Shar
 const RESPONSE_BYTES_MAX = 16 * 1024 * 1024;
 /** First version of ShareFetch and ShareAcknowledge with record limits and renewals. */
 const RENEW_SINCE = 2;
+/** A leader counts as silent if its answer is this late. */
+const OVERDUE_MS = 2_000;
 /** Errors that show that the leader has dropped the locks of a partition. */
 const LOCKS_GONE: ReadonlySet<string> = new Set([
   "NOT_LEADER_OR_FOLLOWER",
@@ -38,7 +40,7 @@ export interface SessionContext {
   onAcquired(locks: readonly Lock[]): void;
   /** Called when a request has ended, or an acknowledgement is queued. */
   onChange(): void;
-  /** Called after the session has stopped fetching some partitions because of an error. */
+  /** Called after the session has stopped fetching some partitions because of an error, and repeatedly while its leader is silent. */
   onDropped(error: KafkaError): void;
   onError(error: unknown): void;
 }
@@ -49,8 +51,8 @@ type FetchResponse = Infer<typeof ShareFetch.response>;
 export class ShareSession {
   /** The partitions to fetch. */
   readonly wanted = new Set<PartitionLocks>();
-  /** The request in flight. `maxRecords` is 0 unless it is a fetch. `dueAt` is the time at which the broker should answer. */
-  inFlight: { readonly maxRecords: number; readonly dueAt: number } | null = null;
+  /** The request in flight. `maxRecords` is 0 unless it is a fetch. */
+  inFlight: { readonly maxRecords: number; readonly hasAcknowledgements: boolean; isOverdue: boolean } | null = null;
   /** Whether the last fetch has acquired anything, so that more records are likely. */
   hasBacklog = true;
   /** Time that fetches have waited in vain since the last record. */
@@ -175,7 +177,15 @@ export class ShareSession {
     request: (options: CallOptions) => Promise<void>,
   ): Promise<void> {
     const { io, cluster, onDropped, onChange } = this.#context;
-    this.inFlight = { maxRecords, dueAt: io.clock.mono() + waitMs };
+    const inFlight = this.inFlight = { maxRecords, hasAcknowledgements: sent.size > 0, isOverdue: false as boolean };
+    // A frozen node loses its partitions long before the request times out.
+    const onOverdue = () => {
+      inFlight.isOverdue = true;
+      timer = io.timers.after(OVERDUE_MS, onOverdue);
+      onDropped(failureOf("LEADER_NOT_AVAILABLE", `fetch from node ${this.#node}`, "it does not answer"));
+      onChange();
+    };
+    let timer = io.timers.after(waitMs + OVERDUE_MS, onOverdue);
     let failure: KafkaError | null = null;
     try {
       await request({ deadline: io.deadlines.in("share session", waitMs + cluster.options.requestTimeoutMs), channel: "fetch" });
@@ -188,6 +198,7 @@ export class ShareSession {
         refusal(failure ?? failureOf("UNKNOWN_SERVER_ERROR", `acknowledge in ${one.name}`, "the broker left it out")),
       );
     }
+    timer.cancel();
     this.inFlight = null;
     onChange();
     if (failure === null) return;

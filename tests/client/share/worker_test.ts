@@ -70,6 +70,19 @@ test("a leader that does not answer does not stop the others", async () => {
   expect(queue.acknowledged).toEqual(["accept 1:0-0"]);
 });
 
+test("a worker finds the successor of a silent leader, and closes without waiting for the old one", async () => {
+  const queue = new FakeQueue();
+  const answer = queue.cluster.on["ShareFetch"]!;
+  queue.cluster.on["ShareFetch"] = (request, node) => node === 1 ? new Promise(() => {}) : answer(request, node);
+  const worker = await queue.worker(() => {});
+  await queue.pass(3_000);
+  queue.cluster.partitions[0]!.leader = 2;
+  queue.add(0);
+  await queue.pass(3_000);
+  expect(queue.acknowledged).toEqual(["accept 0:0-0"]);
+  expect(await Promise.race([worker.close().then(() => "closed"), queue.pass(600)])).toBe("closed");
+});
+
 test("acknowledgements are merged, and travel with the next fetch", async () => {
   const queue = new FakeQueue();
   queue.add(0, 100);

@@ -136,7 +136,8 @@ test("backups and restores of single topics have the settings of their share gro
   const directory = newDirectory();
   await createBackup(task(directory), source.cluster, ALL);
   await source.put(windowOf(3, range(0, 0), range(1, 1, 1, "delayed")));
-  await createBackup(task(directory), source.cluster, { ...ALL, topics: ["jobs"] });
+  const { notes } = await createBackup(task(directory), source.cluster, { ...ALL, topics: ["jobs"] });
+  expect(notes).toContainEqual(expect.stringMatching(/without their dead jobs.*: dlq.jobs$/));
   await createBackup(task(directory), source.cluster, { ...ALL, topics: ["dlq.jobs"], keep: 3 });
   expect([formatOf(directory, 2), formatOf(directory, 3)]).toEqual([3, 2]);
   await using target = await start();
@@ -193,7 +194,10 @@ test("mirror follows a share group, writes nothing while it rests, and leaves a 
     await source.put(windowAt(3));
     expect(await round()).toMatchObject({ problems: [], hasBlockedGroups: true });
   }
-  expect(await round()).toMatchObject({ hasBlockedGroups: false, notes: [expect.stringContaining("further in the target")] });
+  expect(await round()).toMatchObject({
+    hasBlockedGroups: false,
+    notes: ["dlq.jobs", "further in the target"].map((text) => expect.stringContaining(text)),
+  });
   expect(await target.positions()).toEqual({ "jobs-0": "4" });
 });
 

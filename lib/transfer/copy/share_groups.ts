@@ -65,6 +65,9 @@ export function shareGroupWithin(
   });
   const text = "These share groups would repeat records, because the copy lacks the latest records of their topics or dead-letter topics";
   notes.add(text, isHeldBack ? [groupId] : []);
+  if (deadLetters !== "" && offsets.length > 0 && copyOf(deadLetters) === undefined) {
+    notes.add("The copy has share groups without their dead jobs, because it lacks these topics", [deadLetters]);
+  }
   return { copy: { groupId, isShare: true, settings, offsets }, isHeldBack };
 }
 

@@ -155,7 +155,7 @@ async function handleAll(groupId: string, action: "redrive" | "discard"): Promis
   let cursor: string | undefined = undefined;
   for (;;) {
     // The user has confirmed the first request.
-    const query: { confirm?: true } = action === "discard" && cursor !== undefined ? { confirm: true } : {};
+    const query: { confirm?: true } = cursor !== undefined ? { confirm: true } : {};
     const last: Responses.HandledDeadLetters = await api("POST", ["queues", groupId, "dead-letters", action], { query, body: { cursor } });
     finished += last.finished;
     cursor = last.nextCursor ?? undefined;

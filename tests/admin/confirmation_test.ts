@@ -30,7 +30,6 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
   produceRecords: "adds",
   raiseVersionLevel: "keeps all data",
   receiveRecords: "only locks records",
-  redriveDeadLetters: "keeps each letter until its copy is durable",
   removeFault: "only for tests",
   removeVoter: "the node keeps its copy of the metadata",
   setPartitionCount: "adds",
@@ -66,8 +65,8 @@ const LOSSES: Readonly<Record<string, Case>> = {
   deleteAcls: ["DELETE /acls?principal=User:bob", undefined, 'Deletes 1 ACL: allow User:bob to read topic "tea"'],
   removeNodes: ["POST /removals", { nodes: [3] }, "Removes node 3 for good"],
 };
-/** `history_test.ts` has a hanging transaction. */
-const TESTED_ELSEWHERE = ["abortHangingTransaction"];
+/** `history_test.ts` has a hanging transaction, and `queues_test.ts` a compacted queue. */
+const TESTED_ELSEWHERE = ["abortHangingTransaction", "redriveDeadLetters"];
 
 let cluster: TestCluster;
 let producer: Producer;

@@ -17,7 +17,8 @@ interface Job {
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1" } });
+  const small = { "offsets.topic.num.partitions": "1", "group.share.min.record.lock.duration.ms": "1" };
+  cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0", ...small } });
   await cluster.until(({ brokers }) => [...brokers.values()].filter(({ fenced }) => !fenced).length === 3);
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
@@ -225,6 +226,45 @@ test("a redrive keeps the letters that it cannot send back, skips those of other
   expect(valuesOf(await lettersOf("neighbour"))).toContain("theirs");
 });
 
+test("a redrive to a compacted topic needs a confirmation", async () => {
+  await succeed("PUT /topics/latest", { configs: { "cleanup.policy": "compact" } });
+  await succeed("PUT /queues/latest", { topics: ["latest"] });
+  await write("dlq.latest", [{ ...letter("latest", "latest", 0, "old"), key: Buffer.from("k") }]);
+  expect(await send("POST /queues/latest/dead-letters/redrive", {})).toMatchObject({
+    status: 409,
+    body: { detail: expect.stringContaining("replaces newer records") },
+  });
+  expect(await succeed("POST /queues/latest/dead-letters/redrive?confirm=true", {})).toMatchObject({ finished: 1 });
+});
+
+test("dead letters have their own lock time, and a redrive says that they are locked", async () => {
+  await create("held", { lockMs: 1 });
+  await write("dlq.held", [letter("held", "held", 0, "a")]);
+  expect(await receive("held", { topics: ["dlq.held"] })).toHaveLength(1);
+  expect(await send("POST /queues/held/dead-letters/redrive", {})).toMatchObject({
+    status: 409,
+    body: { detail: expect.stringContaining("Another redrive") },
+  });
+});
+
+test("neither another dead-letter topic nor a reset of all topics changes which letters are dead", async () => {
+  await create("moved");
+  await write("dlq.moved", [letter("moved", "moved", 0, "a")]);
+  expect((await send("PUT /queues/moved", { deadLetterTopic: "dlq.other" })).body.detail).toContain("still has dead letters");
+  await redrive("moved");
+  const reset = "group reset-offsets moved --all-topics --to earliest --json --bootstrap".split(" ");
+  const { out } = await run([...reset, [cluster.bootstrapServers].flat().join(",")]);
+  expect(JSON.parse(out).offsets).toMatchObject([{ topic: "moved" }]);
+  await succeed("PUT /queues/moved", { deadLetterTopic: "dlq.other" });
+});
+
+test("PUT of a queue accepts no back-off and no delay that would have no effect", async () => {
+  await succeed("PUT /topics/stamped", { configs: { "message.timestamp.type": "LogAppendTime" } });
+  const { settings } = await succeed("PUT /queues/stamped", { topics: ["stamped"], backoffMs: 7_200_000 });
+  expect(settings.backoffMaxMs).toBe(7_200_000);
+  expect((await send("PUT /queues/stamped", { isDelayed: true })).body.detail).toContain("CreateTime");
+});
+
 test("doctor reports blocked dead letters and a full partition, and its command repairs the queue", async () => {
   await create("stuck");
   await succeed("PATCH /groups/stuck/configs", { set: { "share.partition.max.waiting.records": 1 } });
@@ -259,7 +299,7 @@ test("PUT of a queue refuses wrong input before it creates a topic", async () =>
   await succeed("POST /groups/readers/offsets/reset", { to: { kind: "earliest" }, topics: [{ topic: "read" }] });
   const topics = ["never"];
   for (
-    const [group, body] of [["a", {}], ["a", { topics, lockMs: 1 }], ["a", { topics, deadLetterTopic: "x" }], ["readers", {
+    const [group, body] of [["a", {}], ["a", { topics, lockMs: 86_400_000 }], ["a", { topics, deadLetterTopic: "x" }], ["readers", {
       topics,
     }]] as const
   ) {

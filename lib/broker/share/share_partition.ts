@@ -31,6 +31,8 @@ const DEAD_LETTER_MS = 10_000;
 const DEAD_LETTER_RETRY_MS = 1_000;
 /** Records that a partition may lock, and let wait, even if the memory for share groups is used up. */
 const RECORDS_MIN = 32;
+/** The lock time of a redrive. With that of the jobs, the letters of a failed node could stay locked for hours. */
+const DEAD_LETTER_LOCK_MS = 30_000;
 
 export const NOT_LEADER: Outcome = { error: "NOT_LEADER_OR_FOLLOWER", message: "This node does not lead the partition" };
 
@@ -217,7 +219,7 @@ export class SharePartition {
   #resolveConfig(): ShareGroupConfig {
     const config = this.#node.configOf(this.position.groupId);
     if (config.deadLetterTopic !== this.partition.topic) return config;
-    return { ...config, deadLetterTopic: null, deliveriesMax: Infinity, backoffMs: 0, isDelayed: false };
+    return { ...config, deadLetterTopic: null, deliveriesMax: Infinity, lockMs: DEAD_LETTER_LOCK_MS, backoffMs: 0, isDelayed: false };
   }
 
   #count(unfinished: number): void {

@@ -6,6 +6,7 @@ import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { explained } from "../framework/errors.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
+import { valueOf } from "../framework/outcomes.ts";
 import { chosenPartitions, endsOf, offsetsAt, partitionText } from "../partitions.ts";
 import { counted, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
 import { byPartition, isShareGroup, offsetsOf } from "./offsets.ts";
@@ -20,7 +21,7 @@ export const resetOffsets = command({
   json: "groupId, executed, and offsets: topic, partition, current, next, and error and message where it failed",
   flags: {
     "topic": { type: "list", short: "t", value: "TOPIC[:PARTITIONS]", help: "for example orders or orders:0,3-5", completes: "topic" },
-    "all-topics": { type: "boolean", help: "all partitions with committed offsets" },
+    "all-topics": { type: "boolean", help: "all partitions with committed offsets, except a queue's dead letters" },
     "to": { type: "string", value: "PLACE", help: OFFSET_SPEC_FORM },
     "shift": { type: "integer", value: "N", help: "move offsets by N records; negative moves back" },
     "share": { type: "boolean", help: "if the group does not exist, create a share group and not a consumer group" },
@@ -41,7 +42,9 @@ export const resetOffsets = command({
     const admin = await context.clients.admin();
     const isShare = await isShareGroup(admin, args.group) ?? flags.share;
     if (flags.share && !isShare) throw new CommandFailed(`Group "${args.group}" is not a share group: leave out --share`);
-    const plan = await planned(context, admin, await offsetsOf(admin, args.group, isShare), flags.topic, target);
+    const kept = isShare && flags["all-topics"] ? await deadLetterTopicOf(admin, args.group) : null;
+    const committed = (await offsetsOf(admin, args.group, isShare)).filter(({ topic }) => topic !== kept);
+    const plan = await planned(context, admin, committed, flags.topic, target);
     if (plan.length === 0) throw new CommandFailed(`Group "${args.group}" has no committed offsets: choose partitions with --topic`);
     if (flags.execute) await confirmSkipping(context, args.group, plan);
     const failures = flags.execute ? await execute(admin, args.group, isShare, plan) : new Map<Step, Failure>();
@@ -56,6 +59,13 @@ interface Step extends TopicPartition {
 }
 
 type Failure = Pick<KafkaError, "error" | "message">;
+
+/** A queue's position in this topic says which letters were sent back or discarded. Returns null if the user may not see the settings. */
+async function deadLetterTopicOf(admin: AdminApi, group: string): Promise<string | null> {
+  const row = (await admin.describeConfigs([{ type: "group", name: group }]))[0]!;
+  if (!row.ok && row.error.error === "GROUP_AUTHORIZATION_FAILED") return null;
+  return valueOf(row).find(({ name }) => name === "errors.deadletterqueue.topic.name")?.value ?? null;
+}
 
 async function planned(
   context: Context,

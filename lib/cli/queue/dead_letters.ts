@@ -59,8 +59,10 @@ export const redrive = command({
   name: "redrive",
   summary: "send the dead letters of a queue back to their topics",
   details: `Writes a copy of each dead record to its partition, where it starts with its first delivery. All other groups
-that read the topic get the copies too. A letter that cannot be sent back stays dead, and the exit code is 1.`,
+that read the topic get the copies too. A letter that cannot be sent back stays dead, and the exit code is 1.
+Asks first if a topic is compacted, because a copy replaces newer records with its key.`,
   connects: true,
+  isDestructive: true,
   json: HANDLED_JSON,
   flags: { url: URL_FLAG },
   arguments: QUEUE_ARGUMENT,
@@ -74,7 +76,7 @@ that read the topic get the copies too. A letter that cannot be sent back stays 
       const advice = `fix the cause and repeat this, or give up all dead letters with "barnabas queue discard ${shellWord(args.group)}"`;
       throw new CommandFailed(`Cannot send back ${counted(failures.length, "letter")}: ${advice}`);
     }
-    if (remaining) out.note(`The queue has ${counted(remaining, "dead letter")} now`);
+    if (remaining) out.note(`The queue still has ${counted(remaining, "dead letter")}: new ones, or those of an interrupted redrive`);
   },
 });
 
@@ -102,7 +104,7 @@ async function handleAll({ out }: Context, api: HttpApi, group: string, action: 
   while (last.nextCursor !== null) {
     out.note(`${counted(finished, "letter")} so far`);
     // The user has confirmed the first request.
-    last = await send(action === "discard" ? "?confirm=true" : "", { cursor: last.nextCursor });
+    last = await send("?confirm=true", { cursor: last.nextCursor });
     finished += last.finished;
     skipped += last.skipped;
   }

@@ -4,12 +4,13 @@ import { type Call, type Services, topicChanges } from "../../../broker/mod.ts";
 import { resolveTopicConfig } from "../../../config/mod.ts";
 import { topicNameProblem } from "../../../state/mod.ts";
 import { checkPermission } from "../../denial.ts";
-import { queueTopics } from "../../lag/queues.ts";
+import { queueTopics, unfinishedIn } from "../../lag/queues.ts";
 import { groupOf, isQueue } from "../groups/committed.ts";
 import { field, topicName } from "../params.ts";
 import { Refused } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
 import { checkSharesAreOn } from "./member.ts";
+import { queueNamed } from "./queue.ts";
 
 const DELAY_MS_MAX = 365 * 86_400_000;
 /** A dead letter is larger than its record, because of the headers that name its origin. */
@@ -48,7 +49,8 @@ const changeOf = (type: "group" | "topic", name: string, settings: Settings) => 
 });
 
 /** Returns true if the queue is new. Checks the permissions and the settings before it changes anything. @throws {Refused} */
-export async function ensureQueue(services: Services, id: string, wanted: Wanted, { caller, deadline }: Call): Promise<boolean> {
+export async function ensureQueue(services: Services, id: string, wanted: Wanted, call: Call): Promise<boolean> {
+  const { caller, deadline } = call;
   const { controller, groups, shares, authorizer } = services;
   checkSharesAreOn(services);
   const { error } = await groups.locate(id, deadline);
@@ -58,6 +60,12 @@ export async function ensureQueue(services: Services, id: string, wanted: Wanted
   if (isNew && group !== null) throw new Refused("INVALID_GROUP_ID", `"${id}" is a consumer group: choose another name for the queue`);
   if (isNew && wanted.topics.length === 0) throw new Refused("INVALID_REQUEST", `There is no queue "${id}" yet: name at least one topic`);
   const { settings, topics } = planOf(services, id, wanted);
+  const { deadLetterTopic } = shares.configOf(id);
+  const leavesLetters = !isNew && (wanted.deadLetterTopic ?? deadLetterTopic) !== deadLetterTopic;
+  if (leavesLetters && unfinishedIn((await queueNamed(services, id, call)).deadLetters) !== 0) {
+    const advice = "send them back or discard them before you choose another topic";
+    throw new Refused("INVALID_REQUEST", `Queue "${id}" still has dead letters in "${deadLetterTopic}": ${advice}`);
+  }
   const missing = topics.filter(({ name }) => !controller.image.topics.has(name));
   const changed = topics.filter(({ name, operations }) => operations.length > 0 && controller.image.topics.has(name));
   if (!authorizer.grants(caller, "create", "cluster")) {
@@ -101,12 +109,18 @@ function planOf(services: Services, id: string, wanted: Wanted) {
     "share.record.lock.duration.ms": wanted.lockMs,
     "share.delayed.delivery.enable": wanted.isDelayed,
     ...wanted.backoffMs !== undefined && { "share.retry.backoff.ms": wanted.backoffMs },
+    ...(wanted.backoffMs ?? 0) > shares.configOf(id).backoffMaxMs && { "share.retry.backoff.max.ms": wanted.backoffMs },
   });
   const configsOf = (name: string) => image.topics.get(name)?.configs ?? new Map<string, string>();
-  const needsDelays = (name: string) =>
-    (wanted.isDelayed ?? shares.configOf(id).isDelayed) &&
-    resolveTopicConfig(configsOf(name), broker).batch.timestampAfterMaxMs < DELAY_MS_MAX;
-  const jobBytesMax = Math.max(0, ...jobTopics.map((name) => resolveTopicConfig(configsOf(name), broker).batch.maxMessageBytes));
+  const rulesOf = (name: string) => resolveTopicConfig(configsOf(name), broker).batch;
+  const isDelayed = wanted.isDelayed ?? shares.configOf(id).isDelayed;
+  const stamped = (wanted.isDelayed ? jobTopics : wanted.topics).find((name) => rulesOf(name).timestampType === "LogAppendTime");
+  if (isDelayed && stamped !== undefined) {
+    const advice = 'the broker replaces their timestamps. Set "message.timestamp.type=CreateTime" on the topic';
+    throw new Refused("INVALID_CONFIG", `Cannot delay the jobs of "${stamped}": ${advice}`);
+  }
+  const needsDelays = (name: string) => isDelayed && rulesOf(name).timestampAfterMaxMs < DELAY_MS_MAX;
+  const jobBytesMax = Math.max(0, ...jobTopics.map((name) => rulesOf(name).maxMessageBytes));
   const topics = [
     ...jobTopics.map((name) => changeOf("topic", name, needsDelays(name) ? { "message.timestamp.after.max.ms": DELAY_MS_MAX } : {})),
     changeOf("topic", deadLetterTopic, {

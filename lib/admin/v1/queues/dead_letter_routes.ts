@@ -1,12 +1,13 @@
 /** Operations that list the dead letters of a queue, send them back, and discard them. They run on the coordinator of the group. */
 import { z } from "@hono/zod-openapi";
 import { type Call, LATEST, leaderOffsets } from "../../../broker/mod.ts";
+import { resolveTopicConfig } from "../../../config/mod.ts";
 import type { RegistryServices } from "../../../registry/mod.ts";
 import { SchemaDecoder } from "../../../registry/records/mod.ts";
-import { type QueuePartition, type QueueState, unfinishedIn } from "../../lag/queues.ts";
+import { figuresOf, type QueuePartition, type QueueState, unfinishedIn } from "../../lag/queues.ts";
 import { JSON_COPIES } from "../../memory_use.ts";
 import { onGroup } from "../access.ts";
-import { counted } from "../losses/words.ts";
+import { counted, topicsText } from "../losses/words.ts";
 import type { Api } from "../operation.ts";
 import { decodeCursor, encodeCursor, nextCursor, pageQuery, unreadable } from "../paging.ts";
 import { count, field, groupId, integerParam, offset, partitionIndex, text } from "../params.ts";
@@ -83,6 +84,16 @@ export function deadLetterRoutes(api: Api, services: RegistryServices): void {
     description: "Writes a copy of each dead record to its partition, with the current time. All other groups that read the topic get " +
       `the copies too. Ends with the letters that existed at the first request. ${NEEDS_TOPIC} Each copy needs \`write\` on its topic.`,
     access: [onGroup("read")],
+    loses: async ({ params: { group }, body: _, ...call }) => {
+      const { partitions, deadLetters } = await queueNamed(services, group, call);
+      deadLetterTopicFor(services, group, call);
+      const compacted = [...new Set(partitions.map(({ topic }) => topic))].filter((name) =>
+        resolveTopicConfig(services.controller.image.topics.get(name)?.configs ?? new Map(), services.settings).batch.compacted
+      );
+      if (compacted.length === 0 || unfinishedIn(deadLetters) === 0) return null;
+      const topics = topicsText(services, call.caller, compacted);
+      return `In ${topics}, compaction keeps only the last record of each key. The copy of a dead record replaces newer records with its key.`;
+    },
   }, async ({ params, body, ...call }) => ({ status: 200, body: await handle(services, params.group, "redrive", body.cursor, call) }));
 
   api.add({
@@ -118,8 +129,12 @@ async function handle(services: RegistryServices, group: string, action: "redriv
   });
   const redrive = new Redrive(services, queue, call, action);
   const isDone = await redrive.run(topic, ends);
-  const remaining = unfinishedIn((await queueNamed(services, group, call)).deadLetters);
+  const { deadLetters } = await queueNamed(services, group, call);
+  const remaining = unfinishedIn(deadLetters);
   const { finished, skipped, failures } = redrive;
+  if (cursor === undefined && finished + skipped + failures.size === 0 && figuresOf(deadLetters).inProgress) {
+    throw new Refused("INVALID_RECORD_STATE", "Another redrive holds the dead letters, or was interrupted: retry in 30 seconds");
+  }
   return { finished, skipped, failures: [...failures.values()], remaining, nextCursor: isDone ? null : encodeCursor(ends.join(",")) };
 }
 

@@ -168,6 +168,9 @@ test("a record that cannot be decoded is reported with a receipt, and a large re
   expect(await receive("large")).toMatchObject([{ offset: 1, value: { sizeBytes: 1.5 * 2 ** 20, truncated: false } }]);
   expect(await receive("large")).toMatchObject([{ offset: 2, deliveryCount: 2 }]);
   expect((await acknowledge("large", "accept", unreadable)).status).toBe(200);
+  await write("large", [record(3 * 2 ** 20)], "gzip");
+  const huge = await succeed("POST /queues/large/receive", { topics: ["large"] });
+  expect(huge.unreadable).toMatchObject([{ offset: 3, problem: expect.stringContaining("2 MiB") }]);
 });
 
 for (const copies of [true, false]) {

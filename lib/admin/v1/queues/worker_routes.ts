@@ -7,6 +7,7 @@ import { problemOf } from "../../problem.ts";
 import { onGroup } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { count, field, groupId, offset, orNull, partitionIndex, text, topicName } from "../params.ts";
+import { sizeOf } from "../records/peek.ts";
 import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson } from "../records/record_json.ts";
 import { ProblemBody } from "../schemas.ts";
 import { kafkaProblem, Refused } from "../status.ts";
@@ -122,8 +123,9 @@ async function shown(services: RegistryServices, group: string, taken: readonly 
   for (const one of taken) {
     const { topic, partition, offset, deliveryCount, record } = one;
     const delivery = { receipt: receiptOf(group, one), topic, partition, offset, deliveryCount };
-    if (typeof record === "string") {
-      unreadable.push({ ...delivery, problem: record });
+    // The JSON of a larger record would exceed the reserved memory many times.
+    if (typeof record === "string" || sizeOf(record) > RECORD_BYTES) {
+      unreadable.push({ ...delivery, problem: typeof record === "string" ? record : "The record has more than 2 MiB: use a Kafka client" });
       continue;
     }
     // A schema can turn a few bytes into much JSON.

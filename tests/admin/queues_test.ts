@@ -159,14 +159,14 @@ test("LongPolls leaves half of the connections free, and gives one client half o
 });
 
 test("a record that cannot be decoded is reported with a receipt, and a large response is cut without a loss", async () => {
-  await create("large");
+  await create("large", { deliveriesMax: 1 });
   const record = (bytes: number) => ({ key: null, value: new Uint8Array(bytes).fill(97), timestamp: Date.now() });
   await write("large", [record(17 * 2 ** 20)], "gzip");
   const { unreadable } = await succeed("POST /queues/large/receive", { topics: ["large"], maxRecords: 10 });
   expect(unreadable).toMatchObject([{ offset: 0, problem: expect.stringContaining("when decompressed") }]);
   await write("large", [record(1.5 * 2 ** 20), record(1.5 * 2 ** 20)], "gzip");
   expect(await receive("large")).toMatchObject([{ offset: 1, value: { sizeBytes: 1.5 * 2 ** 20, truncated: false } }]);
-  expect(await receive("large")).toMatchObject([{ offset: 2, deliveryCount: 2 }]);
+  expect(await receive("large")).toMatchObject([{ offset: 2, deliveryCount: 1 }]);
   expect((await acknowledge("large", "accept", unreadable)).status).toBe(200);
   await write("large", [record(3 * 2 ** 20)], "gzip");
   const huge = await succeed("POST /queues/large/receive", { topics: ["large"] });

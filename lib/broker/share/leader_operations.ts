@@ -4,7 +4,6 @@
  */
 import { narrow } from "../../io/mod.ts";
 import {
-  type AcknowledgeType,
   acquiredRecords,
   array,
   bool,
@@ -19,7 +18,7 @@ import {
   uuid,
 } from "../../protocol/mod.ts";
 import type { Row } from "../../state/mod.ts";
-import type { Claim } from "../../state/share/mod.ts";
+import type { Acknowledgement, Claim } from "../../state/share/mod.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { firstBatchBytes } from "../fetch/fetch_read.ts";
 import { acquire, bytesFor, type ResponseBytes } from "./acquire.ts";
@@ -48,7 +47,7 @@ const ACKNOWLEDGE = {
     partitions: array({
       ...id,
       memberId: string,
-      acknowledgements: array({ first: int64, last: int64, type: string as Type<AcknowledgeType> }),
+      acknowledgements: array({ first: int64, last: int64, type: string as Type<Acknowledgement["type"]> }),
     }),
   },
   result: { partitions: array(outcome) },

@@ -195,7 +195,7 @@ export class Shares implements ShareGroups {
   async #delivered(request: Receive, rows: readonly Received[], call: ShareCall): Promise<readonly Received[]> {
     if (!call.isGone) return rows;
     const releases = rows.filter(({ acquired }) => acquired.length > 0).map(({ topicId, partition, acquired }): Acknowledge => {
-      const acknowledgements = acquired.map(({ firstOffset: first, lastOffset: last }) => ({ first, last, type: "release" as const }));
+      const acknowledgements = acquired.map(({ firstOffset: first, lastOffset: last }) => ({ first, last, type: "undelivered" as const }));
       return { topicId, partition, memberId: request.memberId, acknowledgements };
     });
     await this.acknowledge(request, releases, call.deadline);

@@ -44,7 +44,8 @@ export interface DeliveryRules {
 }
 
 export interface Acknowledgement extends Span {
-  readonly type: AcknowledgeType;
+  /** `undelivered` is the broker's own type for records that it has acquired but not sent. It takes the delivery back. */
+  readonly type: AcknowledgeType | "undelivered";
 }
 
 export interface AcquiredRange {

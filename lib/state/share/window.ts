@@ -156,6 +156,8 @@ export class DeliveryWindow {
         case "reject":
           this.#counts.rejected += sizeOf(range);
           return dead(range, "rejected", rules);
+        case "undelivered":
+          return moved(range, "available", range.deliveries - 1);
         case "renew":
           return moved(range, "acquired", range.deliveries, now.mono + rules.lockMs, owner);
       }

@@ -2,7 +2,6 @@
 import { type Call, type Outcome, type PartitionId, type Received, type Services, Throttle } from "../../../broker/mod.ts";
 import type { BufferRef } from "../../../io/mod.ts";
 import {
-  type AcknowledgeType,
   CompressionUnavailable,
   CorruptRecords,
   forEachBatch,
@@ -12,6 +11,7 @@ import {
   ShareFetch,
 } from "../../../protocol/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
+import type { Acknowledgement } from "../../../state/share/mod.ts";
 import { JSON_COPIES } from "../../memory_use.ts";
 import { decodeRecord, headerCountOf, HEADERS_MAX, type PeekedRecord, recordsOf, sizeOf } from "../records/peek.ts";
 import { withReadMemory } from "../records/read_memory.ts";
@@ -50,7 +50,7 @@ export function acknowledgeEach(
   { shares }: Services,
   groupId: string,
   deliveries: readonly Delivery[],
-  type: AcknowledgeType,
+  type: Acknowledgement["type"],
   { deadline }: Call,
 ): Promise<readonly Outcome[]> {
   const rows = deliveries.map(({ topicId, partition, memberId, offset }) => (
@@ -90,7 +90,7 @@ export class Member {
         const { taken, gaps, surplus } = await this.#decode(rows, unpackedBytesMax);
         const result = await use(taken, unpackedBytesMax);
         // If one of these fails, the locks expire.
-        await Promise.all([this.acknowledge(gaps, "gap"), this.acknowledge(surplus, "release")]);
+        await Promise.all([this.acknowledge(gaps, "gap"), this.acknowledge(surplus, "undelivered")]);
         return result;
       });
     } finally {
@@ -98,7 +98,7 @@ export class Member {
     }
   }
 
-  acknowledge(deliveries: readonly Delivery[], type: AcknowledgeType): Promise<readonly Outcome[]> {
+  acknowledge(deliveries: readonly Delivery[], type: Acknowledgement["type"]): Promise<readonly Outcome[]> {
     return acknowledgeEach(this.#services, this.#groupId, deliveries, type, this.#call);
   }
 

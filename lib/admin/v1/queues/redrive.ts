@@ -103,7 +103,7 @@ export class Redrive {
         bytes += sizeOf(record);
       }
     }
-    await this.#member.acknowledge(later, "release");
+    await this.#member.acknowledge(later, "undelivered");
     const byPartition = Map.groupBy(copies, ({ origin }) => `${origin.topic}/${origin.partition}`);
     return (await Promise.all(Array.from(byPartition.values(), (own) => this.#write(own)))).flat();
   }

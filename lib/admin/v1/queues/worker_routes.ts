@@ -78,7 +78,7 @@ function receiveRoute(api: Api, services: RegistryServices): void {
     tag,
     summary: "Receive records of a queue",
     description: "Locks records for the caller, and waits for the first one. Creates the share group if necessary, which then starts " +
-      "where its `share.auto.offset.reset` says. Records beyond 2 MiB in total are released, which counts as a delivery.",
+      "where its `share.auto.offset.reset` says. A response has up to 2 MiB of records.",
     params: { group: groupId },
     body: Receive,
     access: [onGroup("read"), { operation: "read", type: "topic", namesIn: ({ body }) => body.topics, isInBody: true }],

@@ -9,6 +9,7 @@ import { queues, SOURCES } from "./workload.ts";
 
 /** Faults that take data from a node. They need three copies of each record, which a move may not leave. */
 const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "oldCopy", "startFileRot", "damage"]);
+const CLOCK_OFF_MS_MAX = 30_000;
 
 export const queuesTier: Tier = {
   name: "queues",
@@ -27,7 +28,10 @@ export const queuesTier: Tier = {
       { ...own, knobs: { ...own.knobs, source } },
       ...hasMoves ? [moves.plan(draws)].map((plan) => ({ ...plan, knobs: { ...plan.knobs, lowestMinInSync: 2 } })) : [],
     ];
-    return { ...base, tier: "queues", knobs: { ...base.knobs, "group.share.min.record.lock.duration.ms": 1 }, workloads, faults };
+    const knobs: Record<string, number> = { ...base.knobs, "group.share.min.record.lock.duration.ms": 1 };
+    // The records of a producer whose clock is ahead are rightly delayed, and must become due before the run ends.
+    if (own.knobs["delayMs"]! > 0 && knobs["clients.clockOffMs"]! > CLOCK_OFF_MS_MAX) knobs["clients.clockOffMs"] = CLOCK_OFF_MS_MAX;
+    return { ...base, tier: "queues", knobs, workloads, faults };
   },
 
   run: (plan, trace = false) => new BrokerRun(plan, trace).run(),

@@ -61,7 +61,9 @@ export const queues: Workload = {
     await Promise.all([
       runClient(context, "dead-letter-maker", async (client) => {
         await client.sleep(knob(context, "deadLettersAfterMs"));
-        await createTopic(client, DEAD_LETTERS, 1, { "errors.deadletterqueue.group.enable": "true" });
+        // A letter has the time of the node that writes it, and nothing corrects a clock that has jumped.
+        const anyTime = { "message.timestamp.after.max.ms": String(Number.MAX_SAFE_INTEGER) };
+        await createTopic(client, DEAD_LETTERS, 1, { "errors.deadletterqueue.group.enable": "true", ...anyTime });
       }),
       runClients(context, "queue-producer", produce, { clients: 1, restarts: NO_RESTARTS }),
       runClients(context, "queue-worker", async (client, budget) => {

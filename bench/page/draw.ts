@@ -170,7 +170,7 @@ To repeat the run, use an idle Linux machine with 30 GB of free disk space:
 \`\`\`sh
 npm run build
 npm run bench:page              # measures for about 8 minutes, and writes this page
-npm run bench:page -- --queues  # measures only the queues, for about 2 minutes
+npm run bench:page -- --queues  # measures only the queues, for about 3 minutes
 npm run bench:page -- --redraw  # only draws the stored results
 \`\`\`
 

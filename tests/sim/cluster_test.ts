@@ -45,7 +45,7 @@ test("the tier access allows and denies logins and records, violates no invarian
 
 test("in runs of the tier upgrade, the version level rises and consumers read from followers", async () => {
   const upgrade = await TIERS.upgrade!();
-  const missing = new Set(["sim.version_level_rose", "fetch.follower_read"]);
+  const missing = new Set(["sim.version_level_rose_from_1", "sim.version_level_rose_from_2", "fetch.follower_read"]);
   for (let seed = 1; seed <= 100 && missing.size > 0; seed++) {
     const plan = upgrade.plan(seed);
     if (isBalanced(plan.knobs) || plan.workloads[0]!.kind !== "log") continue;
@@ -77,6 +77,15 @@ test("the tier registry compacts the schemas and violates no invariant", async (
     expect([seed, violation, coverage.has("storage.compaction")]).toEqual([seed, null, true]);
     expect(counts["register.ok"]).toBeGreaterThan(0);
     expect([seed, "changeSetting.ok" in counts]).toEqual([seed, seed !== 2]);
+  }
+}, 60_000);
+
+test("the tier queues accepts, releases and buries records, and violates no invariant", async () => {
+  const queues = await TIERS.queues!();
+  const results = Array.from({ length: seedCount(6, 3) }, (_, at) => queues.run(queues.plan(at + 1)));
+  expect(results.map(({ violation }) => violation)).toEqual(results.map(() => null));
+  for (const name of ["accept.ok", "release.ok", "deadLetters"]) {
+    expect([name, results.some(({ counts }) => name in counts)]).toEqual([name, true]);
   }
 }, 60_000);
 

@@ -4,6 +4,7 @@ import {
   AlterClientQuotas,
   AlterConfigs,
   AlterPartitionReassignments,
+  AlterShareGroupOffsets,
   AlterUserScramCredentials,
   type Api,
   CreateAcls,
@@ -12,11 +13,13 @@ import {
   DeleteAcls,
   DeleteGroups,
   DeleteRecords,
+  DeleteShareGroupOffsets,
   DeleteTopics,
   ElectLeaders,
   errorName,
   ExportUsers,
   ImportRecords,
+  ImportSharePositions,
   ImportUsers,
   IncrementalAlterConfigs,
   OffsetDelete,
@@ -81,6 +84,22 @@ const CHANGES: ReadonlyMap<number, Describe<unknown, unknown>> = new Map([
   entry(IncrementalAlterConfigs, configChanges),
   entry(DeleteGroups, (_request, { results }) => results.map((row) => line(`group:${row.groupId}`, row))),
   entry(
+    AlterShareGroupOffsets,
+    ({ groupId }, response) =>
+      response.errorCode !== 0
+        ? [line(`group:${groupId}`, response)]
+        : response.responses.flatMap(({ topicName, partitions }) =>
+          partitions.map((row) => line(`group:${groupId}`, row, { topic: topicName, partition: row.partitionIndex }))
+        ),
+  ),
+  entry(
+    DeleteShareGroupOffsets,
+    ({ groupId }, response) =>
+      response.errorCode !== 0
+        ? [line(`group:${groupId}`, response)]
+        : response.responses.map((row) => line(`group:${groupId}`, row, { topic: row.topicName })),
+  ),
+  entry(
     OffsetDelete,
     ({ groupId }, response) =>
       response.errorCode !== 0
@@ -140,6 +159,11 @@ const CHANGES: ReadonlyMap<number, Describe<unknown, unknown>> = new Map([
   }),
   entry(ExportUsers, (_request, response) => [line("cluster", response)]),
   entry(ImportUsers, ({ credentials }, response) => credentials.map(({ user }) => line(`user:${user}`, response, { credentials: "set" }))),
+  // A mirror repeats the request in each round.
+  entry(ImportSharePositions, ({ groupId, positions }, response) => {
+    const topics = [...new Set(positions.map(({ topic }) => topic))];
+    return response.isChanged || response.errorCode !== 0 ? [line(`group:${groupId}`, response, { topics })] : [];
+  }),
   // An import has many requests for each partition. The last one has no records.
   entry(ImportRecords, ({ topic, partition, offset, records, logStartOffset }, response) => {
     return records.length === 0 ? [line(`topic:${topic}`, response, { partition, logStartOffset, logEndOffset: offset })] : [];

@@ -1,6 +1,6 @@
 /**
- * What the leader of a partition does for a share group. None of these operations needs a session, so the node of the client can be any
- * node. Waiting and acquiring are separate: a fetch can wait at several leaders without getting records from all of them.
+ * The operations of a partition's leader for share groups. They need no session, so the client may be connected to any node.
+ * Waiting and acquiring are separate: a fetch can wait at several leaders without getting records from all of them.
  */
 import { narrow } from "../../io/mod.ts";
 import {

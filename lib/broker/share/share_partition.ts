@@ -36,7 +36,7 @@ const DEAD_LETTER_LOCK_MS = 30_000;
 
 export const NOT_LEADER: Outcome = { error: "NOT_LEADER_OR_FOLLOWER", message: "This node does not lead the partition" };
 
-/** What all share partitions of a node have in common. */
+/** The services, counters and limits that all share partitions of a node use. */
 export interface ShareNode {
   readonly services: Services;
   readonly store: PositionStore;
@@ -178,7 +178,7 @@ export class SharePartition {
     return this.window.backlog(this.partition.highWatermark);
   }
 
-  /** Applies what has happened to the log and the clock. Returns false if the share partition is closed. */
+  /** Applies retention, and ends expired locks and delays. Returns false if the share partition is closed. */
   refresh(): boolean {
     const { partition } = this;
     if (!partition.isLeader || partition.leaderEpoch !== this.#leadership.leaderEpoch) this.close();

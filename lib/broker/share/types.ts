@@ -10,7 +10,7 @@ export interface ShareCall {
   readonly deadline: Deadline;
   /** The memory of fetched records is limited for each such object. */
   readonly connection: object;
-  /** True if nobody waits for the result any more. */
+  /** True if the client has disconnected. */
   readonly isGone: boolean;
   /** Calls `fire` once when a wait must end, or at once if that has happened. */
   whenInterrupted(fire: () => void): { cancel(): void };

@@ -22,7 +22,7 @@ export interface RecordRange extends Span {
   readonly until: number;
 }
 
-/** What must survive a change of the leader. */
+/** The durable part of a window, from which a new leader continues. */
 export interface StoredWindow {
   /** First offset that the group has not reached. */
   readonly endOffset: number;
@@ -54,7 +54,7 @@ export interface AcquiredRange {
   readonly deliveryCount: number;
 }
 
-/** What one fetch wants from a partition, and what it has got so far. */
+/** The limits of one fetch in one partition, and the records that it has acquired so far. */
 export interface Claim {
   readonly owner: string;
   /** Number of records that are still wanted. Without `isRecordLimit`, the rest of a batch can make it negative. */
@@ -65,7 +65,7 @@ export interface Claim {
   readonly acquired: AcquiredRange[];
 }
 
-/** Numbers of records, by what has happened to them. */
+/** Numbers of records, by outcome. */
 export type DeliveryCounts = Record<"delivered" | "accepted" | "released" | "rejected" | "expired" | "deadLettered", number>;
 
 /** The unfinished records of a partition. Offsets count as records. */

@@ -63,7 +63,7 @@ export class DeliveryWindow {
   get deadCount(): number {
     return this.#sizes.rejected + this.#sizes.exhausted;
   }
-  /** Number of unfinished records that nobody holds. */
+  /** Number of unfinished records that are not locked. */
   get waitingCount(): number {
     return this.#sizes.available + this.#sizes.delayed + this.deadCount;
   }
@@ -284,7 +284,7 @@ export class DeliveryWindow {
   }
 }
 
-/** Returns what becomes of acquired records after a delivery that has failed. */
+/** Returns the new state of acquired records after a failed delivery. */
 function failed(range: RecordRange, rules: DeliveryRules, now: Now): RecordRange | null {
   const { deliveries } = range;
   if (deliveries >= rules.deliveriesMax) return dead(range, "exhausted", rules);

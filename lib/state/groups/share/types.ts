@@ -26,7 +26,7 @@ export interface SharePosition {
 }
 
 export interface StoredPosition {
-  /** Random id with which a leader has opened the position. Only it may write. `ZERO_UUID` if nobody may. */
+  /** Random id of the leader that opened the position. Writes with another id are refused. `ZERO_UUID` refuses all writes. */
   readonly writer: Uuid;
   /** Number of the writer's latest write. */
   readonly sequence: number;

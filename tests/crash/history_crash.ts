@@ -80,7 +80,7 @@ async function round(directory: string, number: number, python: string): Promise
     }
     proxy.heal();
     await goOn(recorder, 100);
-    await within(clients.stop(), SETTLE_MS, "every client has an answer to everything that it asked");
+    await clients.stop();
     expect(recorder.open).toBe(0);
     await readBack(broker, where, python);
     if (process.env["HISTORY_KEEP"]) await recorder.save(join(process.env["HISTORY_KEEP"], `history-${seed}-${number}.jsonl`));
@@ -169,7 +169,8 @@ async function connect(where: Where, python: string, directory: string, draws: D
       processes[at] = spawn(processes[at]!.args);
     },
     async stop() {
-      await Promise.all([...here, ...processes.map(({ client }) => client)].map(({ stop }) => stop()));
+      const all = [...here, ...processes.map(({ client }) => client)];
+      await Promise.all(all.map(({ name, stop }) => within(stop(), SETTLE_MS, `"${name}" has an answer to everything that it asked`)));
     },
   };
 }

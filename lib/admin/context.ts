@@ -1,5 +1,6 @@
 /** The dependencies of the HTTP routes. */
 import type { KafkaServer, Readiness } from "../broker/mod.ts";
+import type { Bucket } from "../bucket/mod.ts";
 import type { Balancer } from "../controller/mod.ts";
 import type { ProcessMeter } from "../io/real/process.ts";
 import type { RegistryServices } from "../registry/mod.ts";
@@ -17,6 +18,8 @@ export interface AdminDependencies {
   readonly server: KafkaServer;
   readonly history: History;
   readonly balancer: Balancer;
+  /** Null if this node has no `bucket.url`. */
+  readonly bucket: Bucket | null;
   /** Returns whether the cluster has removed this node. Its own metadata may not show this, because the other nodes no longer send any. */
   readonly isRemoved: () => boolean;
   readonly readiness: Readiness;

@@ -4,6 +4,7 @@
  */
 import { INT64_MAX, RECORD_BYTES_MAX } from "../protocol/mod.ts";
 import { balanceSettings } from "./balance_settings.ts";
+import { bucketSettings } from "./bucket_settings.ts";
 import { double, durationMs, flag, int, limit, list, long, positive, short, text, type Values } from "./declare.ts";
 import {
   CLEAN_ELECTION,
@@ -528,6 +529,7 @@ export const brokerSettings = [
   ...connections,
   ...groups,
   ...shareSettings,
+  ...bucketSettings,
   ...producers,
   ...transactions,
   ...secretsSettings,
@@ -551,6 +553,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "Connections and requests", settings: connections },
   { title: "Groups", settings: groups },
   { title: "Share groups", settings: shareSettings },
+  { title: "Bucket", settings: bucketSettings },
   { title: "Producers", settings: producers },
   { title: "Transactions", settings: transactions },
   { title: "Secrets directory", settings: secretsSettings },

@@ -34,6 +34,7 @@ export const topicSettings = [
     'Allows the deletion of _schemas ("schemas"), __consumer_offsets ("offsets") or __transaction_state ("transactions"). "only-replica" stops the warning of `barnabas doctor` about a topic with one replica',
     { ...ONLY_BARNABAS, oneOf: ["nothing", "schemas", "offsets", "transactions", "only-replica"] },
   ),
+  flag("bucket.enable", true, "Whether the records are copied to the bucket, if the cluster has one", ONLY_BARNABAS),
   list(
     "cleanup.policy",
     ["delete"],

@@ -6,6 +6,7 @@
  * outcome is unknown. An operation can keep running after its deadline, and the caller must not change its buffer until it ends.
  */
 import type { Deadline, Deadlines } from "./deadline.ts";
+import type { ObjectStore, ObjectStoreOptions } from "./objects/types.ts";
 import type { TlsClient, TlsServer, TlsSession, TlsSupport } from "./tls/types.ts";
 import type { Clock, Timers } from "./time.ts";
 
@@ -19,6 +20,8 @@ export interface Io {
   readonly disk: Disk;
   readonly net: Net;
   readonly cpu: Cpu;
+  /** Opens an object store, without sending a request. @throws {IoFailed} if the options or the environment are invalid. */
+  openObjectStore(options: ObjectStoreOptions): Promise<ObjectStore>;
   readonly deadlines: Deadlines;
   /** The memory limit of the container, or else the memory of the machine. Absent if unknown. */
   readonly memoryBytes?: number;

@@ -20,6 +20,8 @@ export {
 } from "./deadline.ts";
 export { MemoryBudget, memoryShare, type MemoryUse, timestampSearchBytes } from "./memory_budget.ts";
 export { MemoryPool, type Reservation } from "./memory_pool.ts";
+export { listAll } from "./objects/listing.ts";
+export type * from "./objects/types.ts";
 export { SyncGate } from "./sync_gate.ts";
 export { nextTurn } from "./turns.ts";
 export { broken, invariant, InvariantBroken } from "../invariant.ts";

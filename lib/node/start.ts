@@ -625,6 +625,7 @@ function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext
     services,
     history,
     balancer: parts.balancer,
+    bucket: null,
     isRemoved: () => links?.roster.isRemoved ?? false,
     server,
     readiness,

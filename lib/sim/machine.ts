@@ -98,6 +98,7 @@ export class Machine {
       disk: this.disk.mount(incarnation, deadlines),
       net: this.#net.attach(incarnation, this.name, deadlines),
       cpu: createCpu(deadlines),
+      openObjectStore: () => Promise.reject(new Error("not yet")),
       deadlines,
       fatal: (code, reason) => {
         if (this.#process !== incarnation) return;

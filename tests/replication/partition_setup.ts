@@ -80,6 +80,7 @@ export function timeOnly(time: ManualTime): Io {
     deadlines: time.deadlines,
     random: missing("randomness"),
     fatal: missing("fatal"),
+    openObjectStore: missing("object store"),
     coveragePoint: () => {},
     get disk(): never {
       return missing("the disk")();

@@ -155,6 +155,17 @@ export const MODULES: Readonly<Record<string, Module>> = {
     },
     packages: { "hono": "the type of a request", "@hono/zod-openapi": "validates request bodies" },
   },
+  bucket: {
+    imports: {
+      broker: "the services of a node, and requests to other nodes",
+      config: "its settings, and those that delete records",
+      io: "the object store, deadlines, timers",
+      protocol: "record batches and error names",
+      state: "the metadata image, and the records of groups",
+      telemetry: "logs",
+    },
+    types: { replication: "reads and fills partitions" },
+  },
   transfer: {
     imports: {
       client: "reads and writes clusters",
@@ -181,6 +192,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       version: "shows the version",
     },
     types: {
+      bucket: "its state and operations",
       controller: "metadata changes, facts of other nodes",
       coordinator: "groups",
       replication: "state of partitions",
@@ -202,6 +214,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       version: "shows the version",
       client: "commands for any Kafka cluster",
       transfer: "`backup`, `restore` and `mirror`",
+      bucket: "`bucket status` and `verify` read a bucket without a cluster",
       formats: "decodes and encodes records",
       protocol: "names of APIs, calculations with offsets",
       sim: "`sim` runs the simulator",
@@ -214,6 +227,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       admin: "preloads the HTTP API, which brokers load on first use",
       client: "workloads use the real client",
       transfer: "runs backups, restores and mirrors",
+      bucket: "checks the content of the bucket",
       formats: "workloads write records with schemas",
       config: "tuning knobs are settings",
       controller: "runs the metadata quorum with several voters",
@@ -235,6 +249,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       [
         "admin",
         "broker",
+        "bucket",
         "config",
         "controller",
         "coordinator",

@@ -38,6 +38,9 @@ export const SERVE_FLAGS = {
     help: "address at which other nodes reach this one, if it differs from --peer-listen",
   },
   "cluster-id": { type: "string", value: "ID", help: "cluster id of a new data directory; default random" },
+  "bucket": { type: "string", value: "URL", help: "keep a copy of the whole cluster at s3://NAME/PREFIX or file:///DIRECTORY" },
+  "restore": { type: "boolean", help: "restore a new cluster from --bucket, and fence the cluster that has written it" },
+  "restore-copy": { type: "boolean", help: "like --restore, but never write to the bucket: for a drill or for staging" },
   "topic": { type: "list", value: "SPEC", help: "create this topic if it does not exist: NAME[:PARTITIONS[:SETTING=VALUE,…]]" },
   "config": {
     type: "string",

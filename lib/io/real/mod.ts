@@ -42,6 +42,7 @@ export function createRealIo({ onFatal, residentSoftLimitBytes = 0, memoryLimitB
     disk: createRealDisk(deadlines, relief, direct),
     net: createRealNet(deadlines, relief, limits.limitBytes),
     cpu: createCpu(deadlines),
+    openObjectStore: () => Promise.reject(new Error("not yet")),
     deadlines,
     memoryBytes,
     fatal: onFatal,

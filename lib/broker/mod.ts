@@ -50,5 +50,6 @@ export { Throttle } from "./security/quotas/throttle.ts";
 export { topicChanges } from "./operations/topics.ts";
 export { Traffic } from "./traffic.ts";
 export { Shares } from "./share/share_groups.ts";
+export { callUntil, nodeOperation } from "./share/node_operation.ts";
 export { ShareSessions } from "./share/sessions.ts";
 export type * from "./share/types.ts";

@@ -11,7 +11,7 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
   const problems: string[] = [];
   const planned = parseListeners(settings);
   if (!planned.ok) problems.push(...planned.problems);
-  problems.push(...httpProblems(settings), ...originProblems(settings), ...faultProblems(settings));
+  problems.push(...httpProblems(settings), ...originProblems(settings), ...faultProblems(settings), ...bucketProblems(settings));
   const cluster = parseCluster(settings);
   if (!cluster.ok && !problems.includes(cluster.message)) problems.push(cluster.message);
   if (cluster.ok && cluster.value !== null) problems.push(...peerProblems(settings, cluster.value));
@@ -52,6 +52,18 @@ function peerProblems(
       }": "${text}" has this port, too. In "controller.quorum.voters" (--voters) or "peer.listener" (--peer-listen), use a port that neither clients nor the HTTP admin API use, for example 9093`,
     ];
   });
+}
+
+function bucketProblems(
+  { bucketUrl, bucketRestore, bucketRestoreCopy, bucketEncryption, bucketKmsKeyId }: BrokerSettings,
+): readonly string[] {
+  return [
+    bucketUrl === "" && (bucketRestore || bucketRestoreCopy) && "Cannot restore without a bucket: add --bucket URL",
+    bucketUrl === "" && bucketEncryption !== "default" && 'Cannot use "bucket.encryption" without a bucket: add --bucket URL',
+    bucketRestore && bucketRestoreCopy &&
+    "Cannot use both --restore and --restore-copy: the first takes the bucket over, and the second never writes to it. Choose one",
+    bucketKmsKeyId !== "" && bucketEncryption !== "aws:kms" && 'Cannot use "bucket.kms.key.id" without "bucket.encryption=aws:kms"',
+  ].filter((problem) => problem !== false);
 }
 
 /** Keeps faults for tests away from production. */

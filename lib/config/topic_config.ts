@@ -1,5 +1,6 @@
 /** Merges a topic's settings with the broker's defaults, in the form that storage and the append path use. */
 import { type BatchRules, type CompressionType, type ConfiguredMinInSync, type Int64, toNumberOrInfinity } from "../protocol/mod.ts";
+import type { TopicRestore } from "../state/metadata/image.ts";
 import type { LogSettings } from "../storage/types.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 import { topicSettingByName } from "./names.ts";
@@ -12,6 +13,8 @@ export interface TopicConfig {
   /** Replicas whose copies are throttled even without a move: `*`, or entries of the form `PARTITION:BROKER`. */
   readonly throttledLeaders: ReadonlySet<string>;
   readonly throttledFollowers: ReadonlySet<string>;
+  /** Whether the topic is being filled from the bucket. Clients cannot use it meanwhile. */
+  readonly isFilling?: boolean;
 }
 
 const NO_REPLICAS: ReadonlySet<string> = new Set();
@@ -53,6 +56,14 @@ export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broke
     throttledLeaders: replicas("leader.replication.throttled.replicas"),
     throttledFollowers: replicas("follower.replication.throttled.replicas"),
   };
+}
+
+/** Returns the settings that apply while the restore of a topic is unfinished. Nothing is deleted until an operator has confirmed it. */
+export function duringRestore(config: TopicConfig, restore: TopicRestore | undefined): TopicConfig {
+  if (restore === undefined) return config;
+  const isFilling = restore.source !== null;
+  const keepsAll = { ...config.log, retentionMs: -1, retentionBytes: -1, keepsDuplicates: true };
+  return { ...config, isFilling, log: isFilling || restore.isUnconfirmed ? keepsAll : config.log };
 }
 
 const codec = (name: string): BatchRules["compression"] => name === "uncompressed" ? "none" : name as CompressionType | "producer";

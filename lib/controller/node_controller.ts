@@ -9,6 +9,7 @@ import type { NodeId, ProducerId, Uuid } from "../protocol/ids.ts";
 import { type Entry, Raft, type SnapshotMeta } from "../raft/mod.ts";
 import {
   type AccessRecord,
+  type BucketCommand,
   decodeRecords,
   decodeSnapshot,
   deltaBetween,
@@ -261,7 +262,7 @@ export class NodeController implements Controller, RaftHost {
   }
 
   async createTopics(topics: readonly NewTopic[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<TopicImage>[]> {
-    const withIds = topics.map((topic) => ({ ...topic, topicId: randomUuid(this.#io) }));
+    const withIds = topics.map((topic) => ({ ...topic, topicId: topic.topicId ?? randomUuid(this.#io) }));
     return await this.#commands.run({ kind: "createTopics", topics: withIds }, deadline, validateOnly);
   }
   async deleteTopics(
@@ -345,6 +346,9 @@ export class NodeController implements Controller, RaftHost {
   async pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Row<null>> {
     const tooOld = this.#refusalOfNew(`${isPinned ? "pin" : "unpin"} "${topic}"`);
     return tooOld ?? (await this.#commands.run({ kind: "pinTopic", topic, isPinned }, deadline))[0];
+  }
+  async changeBucket(command: BucketCommand, deadline: Deadline): Promise<void> {
+    await this.#commands.run(command, deadline);
   }
   async setFeature(feature: string, level: number, deadline: Deadline): Promise<void> {
     await this.#commands.run({ kind: "setFeature", feature, level }, deadline);

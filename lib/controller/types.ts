@@ -7,6 +7,7 @@ import type { NodeId, ProducerId, Uuid } from "../protocol/ids.ts";
 import type {
   BrokerInstance,
   BrokerToRegister as BrokerRegistration,
+  BucketCommand,
   ConfigsToChange as ConfigChange,
   Election,
   InSyncChange,
@@ -14,6 +15,7 @@ import type {
   PartitionsToAdd as NewPartitions,
   Reassignment,
   Row,
+  TopicToCreate,
 } from "../state/metadata/mod.ts";
 import type { AccessRecord } from "../state/mod.ts";
 import type { HistogramCounts } from "../telemetry/mod.ts";
@@ -24,7 +26,8 @@ import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from ".
 
 export type { BrokerInstance, BrokerRegistration, ConfigChange, Election, InSyncChange, NewPartitions, PartitionKey, Reassignment, Row };
 
-export interface NewTopic {
+/** Only a restore from the bucket chooses the id. */
+export interface NewTopic extends Partial<Pick<TopicToCreate, "topicId" | "restore" | "leaderEpoch">> {
   readonly name: string;
   /** Number of partitions, or -1 for the broker's default (`num.partitions`). */
   readonly partitions: number;
@@ -132,6 +135,8 @@ export interface Controller {
   setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Row<null>>;
   /** Excludes a topic from automatic balancing, or includes it again. */
   pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Row<null>>;
+  /** Needs the version level of the bucket. A command that no longer applies changes nothing, so read `image` afterward. */
+  changeBucket(command: BucketCommand, deadline: Deadline): Promise<void>;
   /** Changes the level of a feature (KIP-584). */
   setFeature(feature: string, level: number, deadline: Deadline): Promise<void>;
   /** Returns a producer id that was never used before. */

@@ -127,7 +127,7 @@ export class Shards<Command, Append extends { readonly token: number }, S extend
     this.#hosts.delete(index);
     this.#nextOpen.get(index)?.cancel();
     this.#nextOpen.delete(index);
-    if (this.#isClosed || partition === null) return "NOT_COORDINATOR";
+    if (this.#isClosed || partition === null || partition.settings.isFilling) return "NOT_COORDINATOR";
     if (!partition.isLeader) {
       // If this node is elected while it truncates the log, it leads only after the truncation, without another change of the metadata.
       this.#nextOpen.set(

@@ -25,6 +25,8 @@ const SHARES = {
   registry: { fraction: 1 / 16, bytesMax: 256 * MIB },
   /** Unfinished records of share groups. Their sessions may use a quarter of this again. */
   shareGroups: { fraction: 1 / 32, bytesMax: 256 * MIB },
+  /** Objects on their way to or from the bucket. */
+  bucket: { fraction: 1 / 16, bytesMax: 64 * MIB },
 } as const;
 
 export type MemoryUse = keyof typeof SHARES;

@@ -42,6 +42,7 @@ import {
   Traffic,
   TransactionPartitions,
 } from "../broker/mod.ts";
+import type { Bucket, BucketLimits, NodeBucket } from "../bucket/mod.ts";
 import {
   ADMIN_LISTENER,
   type BrokerSettings,
@@ -49,6 +50,7 @@ import {
   checkConfigs,
   type ClusterAddresses,
   clusterIdOf,
+  duringRestore,
   hostNamesOf,
   httpListenersOf,
   httpNeedsLogin,
@@ -79,6 +81,7 @@ import type { ClusterList } from "../peers/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
 import { type RegistryServices, SchemaCheck, SchemaLog, SchemaParser, schemaTopic } from "../registry/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
+import { checkBucket, openBucket, startBucket } from "./bucket.ts";
 import { checkCleanup } from "./cleanup_check.ts";
 import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
 import { openOrRepair, OutdatedDirectory } from "./repair.ts";
@@ -143,6 +146,7 @@ export interface NodeTuning {
   readonly limits?: Partial<BrokerLimits>;
   readonly replication?: Partial<SenderSettings>;
   readonly raft?: RaftTuning;
+  readonly bucket?: Partial<BucketLimits>;
   /** Makes the node behave like an older version that supports only this version level. */
   readonly levelMax?: number;
 }
@@ -177,6 +181,10 @@ export class RunningNode {
 
   get controller(): NodeController {
     return this.#parts.controller;
+  }
+  /** Null without `bucket.url`. */
+  get bucket(): Bucket | null {
+    return this.#parts.bucket;
   }
   get history(): History {
     return this.#parts.history;
@@ -225,6 +233,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const memory = new MemoryBudget(memoryLimit(plan.settings, options.io), options.io.deadlines);
     const early: EarlyContext = { ...options, ...plan, attempt, memory, tls: new NodeTls(options.io, options.config) };
     await loadCertificates(early);
+    const createBucket = await openBucket(early);
     const facts = new FactCollector(early.io, early.settings);
     const http = await openHttpListeners(early, facts);
     const context = await takeSeat(early, facts);
@@ -234,13 +243,15 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const replicas = await startReplicas(context, storage, links, controller);
     const core = { storage, links, controller, replicas };
     const coordinators = startCoordinators(context, core);
-    const broker = createBroker(context, core, coordinators, http);
-    const { services, shares, forwarding, history } = broker;
+    const broker = createBroker(context, core, coordinators, http, createBucket);
+    const { services, shares, forwarding, history, bucket } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
+    await checkBucket(attempt, bucket, controller, server);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
     if (options.checksCleanup) await checkCleanupDefaults(context, core, services, facts);
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
+    await startBucket(attempt, bucket, server);
     await createBootTopics(context, core);
     const readiness = new Readiness(storage, controller, server, () => forwarding?.cutOffNodes(forwardingListeners) ?? []);
     const { groups, transactions } = coordinators;
@@ -256,6 +267,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
       listeners,
       ...http,
       history,
+      bucket,
       balancer: startBalancer(services),
       readiness,
       tls: context.tls,
@@ -454,7 +466,7 @@ async function startReplicas(
     storage,
     settingsOf: (topic) => {
       const config = resolveTopicConfig(topic.configs, settings);
-      return tuning?.log === undefined ? config : { ...config, log: { ...config.log, ...tuning.log } };
+      return duringRestore(tuning?.log === undefined ? config : { ...config, log: { ...config.log, ...tuning.log } }, topic.restore);
     },
     ...(links === null ? {} : { replicator: links.replicator }),
   });
@@ -489,6 +501,7 @@ function createBroker(
   { storage, links, controller, replicas }: Core,
   coordinators: Coordinators,
   http: Pick<NodeParts, "admin" | "registry">,
+  createBucket: (services: Services) => NodeBucket | null,
 ) {
   const { io, nodeId, settings, config } = context;
   const schemas = new SchemaLog(io, schemaTopic(() => services), context.memory.shareOf("registry"));
@@ -530,13 +543,12 @@ function createBroker(
   context.attempt.onFailure(() => shares.close());
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
   const history = new History(services);
+  const bucket = createBucket(services);
+  const ofNodes = [...shares.handlers, ...bucket?.handlers ?? [], forwardedHttpHandler(history, context.logs ?? null)];
   const served = [...HANDLERS, ...OWN_HANDLERS, adminRequestHandler(http)];
-  const handlers = guarded(
-    forwarding?.wrap([...served, ...shares.handlers, forwardedHttpHandler(history, context.logs ?? null)]) ?? served,
-    services.authorizer,
-  );
+  const handlers = guarded(forwarding?.wrap([...served, ...ofNodes]) ?? served, services.authorizer);
   const execute = inProcess(services, handlers);
-  return { services, shares, forwarding, handlers, history };
+  return { services, shares, forwarding, handlers, history, bucket };
 }
 
 /** Creates the server for Kafka's protocol. It executes forwarded requests at once, but does not listen for clients yet. */
@@ -625,7 +637,7 @@ function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext
     services,
     history,
     balancer: parts.balancer,
-    bucket: null,
+    bucket: parts.bucket,
     isRemoved: () => links?.roster.isRemoved ?? false,
     server,
     readiness,

@@ -1,6 +1,7 @@
 /** Stops a node. Other nodes take over its partitions first, so that producers hardly notice. */
 import type { AdminNode, History } from "../admin/mod.ts";
 import type { Forwarding, KafkaServer, Readiness, Shares } from "../broker/mod.ts";
+import type { NodeBucket } from "../bucket/mod.ts";
 import type { Listener } from "../config/mod.ts";
 import type { Balancer, Membership, NodeController } from "../controller/mod.ts";
 import type { Groups, Transactions } from "../coordinator/mod.ts";
@@ -36,6 +37,7 @@ export interface NodeParts {
   readonly registry: AdminNode | null;
   readonly history: History;
   readonly balancer: Balancer;
+  readonly bucket: NodeBucket | null;
   readonly readiness: Readiness;
   readonly shares: Shares;
   readonly tls: NodeTls;
@@ -60,13 +62,15 @@ const COPY_SHARE = 0.6;
 const HTTP_LINGER_MS = 500;
 /** Fraction of the remaining time that may be spent draining connections. The rest is reserved for the final disk writes. */
 const DRAIN_SHARE = 0.5;
+/** Fraction of the remaining time in which the only broker may copy its latest changes to the bucket. */
+const BUCKET_SHARE = 0.5;
 
 const log = logOf("node");
 
 /** Stops a node. Drops requests that are not complete after `budgetMs`. */
 export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void> {
   const { services, storage, controller, links, membership, replicas, admin, readiness } = parts;
-  const { deadlines, timers } = services.io;
+  const { clock, deadlines, timers } = services.io;
   readiness.phase = "draining";
   parts.history.stop();
   parts.balancer.close();
@@ -78,6 +82,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   const steps = [
     () => drain(parts, deadline),
     () => parts.shares.close(),
+    () => parts.bucket?.stop(narrow(deadline, "stop.bucket", clock.mono(), (deadline.at - clock.mono()) * BUCKET_SHARE)),
     () => admin?.close(),
     () => parts.registry?.close(),
     () => parts.tls.close(),

@@ -86,6 +86,8 @@ export interface Partition {
   readonly partition: number;
   readonly leaderEpoch: number;
   readonly isLeader: boolean;
+  /** Whether the log is offline because records are missing or cannot be read. */
+  readonly isDamaged: boolean;
   /** Whether other nodes have replicas, so that one of them may take over. */
   readonly isReplicated: boolean;
   /** Whether requests may still be on their way to another leader. In a cluster, even a single replica may have moved here. */
@@ -110,6 +112,9 @@ export interface Partition {
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
   readonly logEndOffset: number;
+  /** See `PartitionLog.cleanedTo` and `PartitionLog.purgeOffset`. */
+  readonly cleanedTo: number;
+  readonly purgeOffset: number;
   readonly sizeBytes: number;
   readonly settings: TopicConfig;
 
@@ -121,6 +126,8 @@ export interface Partition {
   append(records: Uint8Array, bufferRef: BufferRef, options: AppendOptions): AppendResult;
   /** Appends batches whose offsets continue the log. The caller must check them with `copyProblem`. */
   appendImported(records: Uint8Array, bufferRef: BufferRef): AppendResult;
+  /** Like `appendImported`, but only while the topic is filled from the bucket. The batches keep the leader epoch of the first one. */
+  appendRestored(records: Uint8Array): AppendResult;
   /** Returns whether the producer has an open transaction with this epoch in this partition. */
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   readonly joins: TransactionJoins;

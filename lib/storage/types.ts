@@ -31,6 +31,8 @@ export interface LogSettings {
   readonly deleteRetentionMs: number;
   /** Whether compaction must keep tombstones and transaction markers even after `deleteRetentionMs`, because another replica needs them. */
   readonly keepsTombstones?: boolean;
+  /** Whether compaction must wait. */
+  readonly keepsDuplicates?: boolean;
   readonly fileDeleteDelayMs: number;
 }
 
@@ -160,6 +162,8 @@ export interface PartitionLog extends TopicIdPartition {
    * A follower sets it to the leader's value when it begins to copy the log. Saved in each checkpoint, and 0 after the log was emptied.
    */
   purgeOffset: number;
+  /** Compaction has removed all records that a later record below this offset replaces. */
+  readonly cleanedTo: number;
   /**
    * Leader epoch of the latest unclean election after which this log has matched the leader's. 0 if there was none. Replication sets it,
    * and each checkpoint saves it.

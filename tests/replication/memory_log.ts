@@ -48,6 +48,7 @@ export class MemoryLog implements PartitionLog {
   logEndOffset = 0;
   durableEndOffset = 0;
   purgeOffset = 0;
+  cleanedTo = 0;
   uncleanEpoch = 0;
   unverified = null;
   #committedEnd = 0;

@@ -33,6 +33,7 @@ export function metadataImage(
     configured: () => [],
     features: new Map(),
     access: new AccessState(),
+    bucket: null,
     partitionCount: topics.reduce((sum, { partitions }) => sum + partitions.length, 0),
   };
 }

@@ -164,7 +164,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       state: "the metadata image, and the records of groups",
       telemetry: "logs",
     },
-    types: { replication: "reads and fills partitions" },
+    types: { controller: "creates restored topics", replication: "reads and fills partitions" },
   },
   transfer: {
     imports: {

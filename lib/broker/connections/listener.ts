@@ -72,6 +72,8 @@ const RESUME_SHARE_MAX = 0.9;
 export class KafkaServer {
   /** Called by `refuseClients`, for the clients whose requests other nodes forward to this one. */
   onRefusal: (why: string) => void = () => {};
+  /** Why new connections are refused during the start. Unlike after `refuseClients`, the requests of other nodes are executed. */
+  startRefusal: string | null = null;
   readonly #io: Io;
   readonly #limits: BrokerLimits;
   readonly #log: PeerLog;
@@ -250,7 +252,7 @@ export class KafkaServer {
       this.#refused++;
       this.#io.coveragePoint("broker.connection.refused");
       this.#log.log(
-        this.#isStopping || this.refusal !== null ? "unavailable" : "tooManyConnections",
+        this.#isStopping || (this.refusal ?? this.startRefusal) !== null ? "unavailable" : "tooManyConnections",
         socket.remote,
         "Refused a connection",
         reason,
@@ -270,7 +272,7 @@ export class KafkaServer {
   #refusalFor(ip: string): string | null {
     const { connectionsMax, connectionsPerIpMax, acceptsPerSecondMax } = this.#limits;
     if (this.#isStopping) return "the broker is stopping";
-    if (this.refusal !== null) return this.refusal;
+    if (this.refusal !== null || this.startRefusal !== null) return this.refusal ?? this.startRefusal;
     if (this.#connections.size >= connectionsMax) return `${connectionsMax} are open`;
     if ((this.#perIp.get(ip) ?? 0) >= connectionsPerIpMax) return `${connectionsPerIpMax} are open from this address`;
     if (!this.#rate.take(this.#io.clock.mono())) return `more than ${acceptsPerSecondMax} were opened within a second`;

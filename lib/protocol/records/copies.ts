@@ -11,6 +11,7 @@ import {
   batchSize,
   compressionOf,
   forEachBatch,
+  hasDeleteHorizon,
   hasLogAppendTime,
   hasValidCrc,
   isControl,
@@ -92,7 +93,8 @@ export function convertToCopy(
   return { chunks, endOffset, recordCount, lastHeader, isCompacted };
 }
 
-function replaceProducer(bytes: Uint8Array, at: number, { attributes }: BatchHeader, origin: number): void {
+/** Changes a batch so that it belongs to no producer and to no transaction. @param origin see `originOf`. */
+export function replaceProducer(bytes: Uint8Array, at: number, { attributes }: BatchHeader, origin: number): void {
   writeInt16(bytes, at + 21, attributes & ~attributesOf({ transactional: true }));
   // The producer's id and epoch become -1.
   bytes.fill(0xff, at + 43, at + 53);
@@ -106,6 +108,20 @@ function replaceProducer(bytes: Uint8Array, at: number, { attributes }: BatchHea
  */
 export function originOf(topicId: string): number {
   return topicId === ZERO_UUID ? -1 : 1 + crc32c(new TextEncoder().encode(topicId)) % (2 ** 31 - 1);
+}
+
+/** Identifies the source's batch at which a copy ends. */
+export type AnchorBatch = Pick<BatchHeader, "baseOffset" | "lastOffsetDelta" | "producerId" | "recordCount" | "crc">;
+
+export const offsetOfAnchor = ({ baseOffset, lastOffsetDelta }: AnchorBatch): number => baseOffset + lastOffsetDelta;
+
+/** Returns whether `fetched`, which was read at the anchor's offset, begins with another batch. Compaction may have changed the anchor. */
+export function isReplaced(anchor: AnchorBatch, fetched: Uint8Array): boolean {
+  const found = readBatchHeader(fetched);
+  const isRemoved = found.baseOffset > offsetOfAnchor(anchor);
+  const hasSameOffsets = found.baseOffset === anchor.baseOffset && found.lastOffsetDelta === anchor.lastOffsetDelta;
+  const isCompacted = found.producerId === anchor.producerId && (found.recordCount < anchor.recordCount || hasDeleteHorizon(found));
+  return !isRemoved && !(hasSameOffsets && (found.crc === anchor.crc || isCompacted));
 }
 
 /** Returns the batches that replace a batch of a copy, if the offsets before `offset` are left out. */

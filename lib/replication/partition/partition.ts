@@ -5,7 +5,13 @@
 import type { TopicConfig } from "../../config/mod.ts";
 import { type BufferRef, type Deadline, invariant, type Io, unpooled } from "../../io/mod.ts";
 import type { Int64, KafkaErrorName, NodeId, Uuid } from "../../protocol/mod.ts";
-import { baseOffsetOf, BATCH_HEADER_BYTES, encodeEndTransactionMarker, validateProduceBatch } from "../../protocol/records/mod.ts";
+import {
+  baseOffsetOf,
+  BATCH_HEADER_BYTES,
+  encodeEndTransactionMarker,
+  leaderEpochOf,
+  validateProduceBatch,
+} from "../../protocol/records/mod.ts";
 import { isMoving, type PartitionImage } from "../../state/mod.ts";
 import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../../storage/types.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
@@ -37,6 +43,8 @@ export interface ReplicationListener {
 
 /** How long after a fetch a follower asks for prompt high watermarks. Longer than the usual `fetch.max.wait.ms`. */
 const CONSUMER_PRESENT_MS = 30_000;
+
+const FILLING = { error: "NOT_LEADER_OR_FOLLOWER", why: "it is being restored from the bucket" } as const;
 
 export class LocalPartition implements Partition {
   readonly topicId: Uuid;
@@ -128,7 +136,8 @@ export class LocalPartition implements Partition {
     return this.isReplicated || this.#listener !== null;
   }
   get isReadableFollower(): boolean {
-    return this.#state.hasLeadersRecords && !this.#isClosed && this.#followerLog.isReadable(this.highWatermark);
+    return this.#state.hasLeadersRecords && !this.#isClosed && !this.#settings.isFilling &&
+      this.#followerLog.isReadable(this.highWatermark);
   }
   get servesConsumers(): boolean {
     return this.#state.isInSync && !this.isLeader && this.isReadableFollower;
@@ -177,6 +186,9 @@ export class LocalPartition implements Partition {
   get purgeOffset(): number {
     return this.#log.purgeOffset;
   }
+  get cleanedTo(): number {
+    return Math.max(this.#log.cleanedTo, this.#log.purgeOffset);
+  }
   get sizeBytes(): number {
     return this.#log.sizeBytes;
   }
@@ -215,7 +227,7 @@ export class LocalPartition implements Partition {
   }
 
   #append(records: Uint8Array, bufferRef: BufferRef, options: AppendOptions): AppendResult {
-    const refusal = this.#state.refusalOf(options.acks ?? -1);
+    const refusal = this.#refusalOf(options.acks ?? -1);
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     const nowMs = this.#io.clock.wall();
     const checked = validateProduceBatch(records, this.#settings.batch, { nowMs, ...options });
@@ -228,10 +240,23 @@ export class LocalPartition implements Partition {
   }
 
   appendImported(records: Uint8Array, bufferRef: BufferRef): AppendResult {
-    const refusal = this.#state.refusalOf(-1);
+    const refusal = this.#refusalOf(-1);
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     invariant(baseOffsetOf(records) === this.logEndOffset, "imported records keep their offsets");
     return this.#write(records, bufferRef, this.#io.clock.wall(), false, -1);
+  }
+
+  appendRestored(records: Uint8Array): AppendResult {
+    const refusal = this.#state.refusalOf(-1);
+    if (refusal !== null) return refused(this, refusal.error, refusal.why);
+    const epoch = Math.min(this.leaderEpoch, Math.max(leaderEpochOf(records), this.#log.latestEpoch));
+    invariant(this.#settings.isFilling === true, "restored records come before all others");
+    invariant(baseOffsetOf(records) === this.logEndOffset, "restored records keep their offsets");
+    return this.#write(records, unpooled, this.#io.clock.wall(), false, -1, epoch);
+  }
+
+  #refusalOf(acks: -1 | 0 | 1): ReturnType<PartitionState["refusalOf"]> {
+    return this.#settings.isFilling ? FILLING : this.#state.refusalOf(acks);
   }
 
   isInTransaction(producerId: number, producerEpoch: number): boolean {
@@ -239,7 +264,7 @@ export class LocalPartition implements Partition {
   }
 
   endTransaction(marker: TransactionMarker): AppendResult {
-    const refusal = this.#state.refusalOf(-1);
+    const refusal = this.#refusalOf(-1);
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     const check = this.#log.checkMarker(marker);
     if (check.kind === "duplicate") return accepted(this.#log, -1, this.#log.logEndOffset - 1, -1);
@@ -251,10 +276,17 @@ export class LocalPartition implements Partition {
     return this.#write(encodeEndTransactionMarker({ ...marker, ...end, timestamp: nowMs }), unpooled, nowMs, true, -1);
   }
 
-  #write(batch: Uint8Array, bufferRef: BufferRef, nowMs: number, internal: boolean, logAppendTimeMs: Int64): AppendResult {
+  #write(
+    batch: Uint8Array,
+    bufferRef: BufferRef,
+    nowMs: number,
+    internal: boolean,
+    logAppendTimeMs: Int64,
+    epoch = this.leaderEpoch,
+  ): AppendResult {
     let lastOffset: number, baseOffset: number;
     try {
-      ({ baseOffset, lastOffset } = this.#log.append(batch, bufferRef, this.leaderEpoch, nowMs, internal));
+      ({ baseOffset, lastOffset } = this.#log.append(batch, bufferRef, epoch, nowMs, internal));
     } catch (error) {
       const refusal = appendRefusal(error);
       if (this.isDamaged) this.#listener?.updated(this);
@@ -303,6 +335,7 @@ export class LocalPartition implements Partition {
   }
 
   checkEpoch(currentLeaderEpoch: number, allowsFollower = false): KafkaErrorName | null {
+    if (this.#settings.isFilling) return FILLING.error;
     const refused = this.#state.checkEpoch(currentLeaderEpoch);
     if (allowsFollower && refused === "NOT_LEADER_OR_FOLLOWER" && this.servesConsumers) return null;
     if (refused !== null || !this.isDamaged) return refused;

@@ -93,6 +93,7 @@ export class Topics {
       configured: () => [],
       features: new Map(),
       access: new AccessState(),
+      bucket: null,
       partitionCount: images.reduce((sum, { partitions }) => sum + partitions.length, 0),
     };
   }

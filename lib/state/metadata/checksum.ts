@@ -1,6 +1,7 @@
 /** Computes a checksum of all metadata. Nodes compare their checksums to detect diverging state. */
 import { keyOf } from "../access/state.ts";
 import type { AccessRecord } from "../access/types.ts";
+import { bucketParts, restoreParts } from "./decide_restores.ts";
 import type { BrokerImage, ConfigResourceType, NodeImage, TopicImage } from "./image.ts";
 import { byKey } from "./records.ts";
 import type { MetadataState } from "./state.ts";
@@ -16,6 +17,7 @@ export function stateChecksum(state: MetadataState): number {
   let sum = hashOf(smallParts(state));
   for (const node of state.nodes.values()) sum = (sum + hashOnce(node, nodeParts)) % MODULUS;
   for (const broker of state.brokers.values()) sum = (sum + hashOnce(broker, brokerParts)) % MODULUS;
+  if (state.bucket !== null) sum = (sum + hashOf(bucketParts(state.bucket))) % MODULUS;
   for (const id of state.leaving) sum = (sum + hashOf(["leaving", id])) % MODULUS;
   for (const topicId of state.pinned) sum = (sum + hashOf(["pinned", topicId])) % MODULUS;
   for (const topic of state.topics.values()) sum = (sum + hashOnce(topic, topicParts)) % MODULUS;
@@ -33,11 +35,12 @@ type Parts = readonly (string | number | boolean | null | undefined | Parts)[];
 
 const configParts = (configs: ReadonlyMap<string, string>): Parts => configs.size === 0 ? [] : [...configs].sort(byKey);
 
-const topicParts = ({ name, topicId, internal, partitions, configs }: TopicImage): Parts => [
+const topicParts = ({ name, topicId, internal, partitions, configs, restore }: TopicImage): Parts => [
   name,
   topicId,
   internal,
   configParts(configs),
+  ...restore === undefined ? [] : restoreParts(restore),
   // Omits `uncleanEpoch` and `neverInSync`. A node with an older version does not have these fields, and a different checksum would stop it.
   ...partitions.map(({ partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, adding, removing }) =>
     [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, ...adding || removing ? [adding, removing] : []] as const

@@ -2,7 +2,7 @@
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { NodeId, ProducerId, Uuid } from "../../protocol/ids.ts";
 import type { AccessRecord } from "../access/types.ts";
-import type { ConfigResourceType, EndpointImage, NodeImage, PartitionImage, TopicImage } from "./image.ts";
+import type { BucketImage, ConfigResourceType, EndpointImage, NodeImage, PartitionImage, TopicImage, TopicRestore } from "./image.ts";
 
 /** Result for one item of a request: a value or an error. */
 export type Row<T> = { readonly ok: true; readonly value: T } | Refusal;
@@ -24,7 +24,14 @@ export interface TopicToCreate {
   /** Manual replica assignment, or empty. If set, `partitions` and `replicationFactor` are -1. */
   readonly assignments: readonly { readonly partition: number; readonly replicas: readonly number[] }[];
   readonly configs: readonly { readonly name: string; readonly value: string | null }[];
+  /** Set for a topic that is restored from the bucket. Its partitions begin with `leaderEpoch`. */
+  readonly restore?: TopicRestore;
+  readonly leaderEpoch?: number;
 }
+
+export type BucketCommand =
+  | { readonly kind: "changeBucket"; readonly expected: BucketImage | null; readonly next: BucketImage }
+  | { readonly kind: "finishRestoreStep"; readonly step: "filled" | "confirmed" | "replicated"; readonly topicIds: readonly Uuid[] };
 
 export type TopicKey =
   /**
@@ -131,6 +138,7 @@ export type MetadataCommand = Command & {
 };
 
 type Command =
+  | BucketCommand
   | { readonly kind: "createCluster"; readonly clusterId: Uuid; readonly features: ReadonlyMap<string, number> }
   | { readonly kind: "createNodeList"; readonly list: NodeListToCreate }
   | { readonly kind: "joinNode"; readonly node: NodeToJoin }
@@ -204,6 +212,8 @@ export interface MetadataReplies {
   setFeature: null;
   raiseVersionLevel: null;
   changeVoter: readonly [Row<null>];
+  changeBucket: null;
+  finishRestoreStep: null;
   checkState: null;
   reportState: null;
 }

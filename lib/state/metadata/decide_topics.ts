@@ -18,7 +18,8 @@ type Rows = Decision<MetadataRecord, readonly Row<TopicImage>[]>;
 type Placed = Row<readonly PartitionImage[]>;
 
 export function createTopics(state: MetadataState, topics: readonly TopicToCreate[], rules: MetadataRules): Rows {
-  const planned = new PlannedTopics(state, rules);
+  // A restored topic may have grown in several requests.
+  const planned = new PlannedTopics(state, rules, topics.some(({ restore }) => restore !== undefined) ? Infinity : undefined);
   const budget = new ConfigBudget(state.configBytes);
   // Returns whether the first attempt of a repeated request has created the topic, and the topic was deleted since. It must not be created
   // again, because brokers delete the logs of this topic id.
@@ -38,14 +39,19 @@ export function createTopics(state: MetadataState, topics: readonly TopicToCreat
     const limit = limitRefusal(topic.name, partitions.value.length, partitions.value.length, planned, rules) ??
       budget.take(`Cannot create "${topic.name}"`, topic.name, configs.value, addedBytes);
     if (limit !== null) return limit;
-    const { name, topicId } = topic;
+    const { name, topicId, leaderEpoch = 0 } = topic;
     if (!isDeleted) planned.add(name, partitions.value.length);
-    const placed = withEligibleReplicas(partitions.value, minInSyncOf(state, configs.value, rules));
+    const withEpochs = partitions.value.map((partition) => ({ ...partition, leaderEpoch }));
+    const placed = withEligibleReplicas(withEpochs, minInSyncOf(state, configs.value, rules));
     return done({ name, topicId, internal: isInternalTopic(name), partitions: placed, configs: configs.value });
   });
   const created = rows.flatMap((row) => row.ok && state.topicById(row.value.topicId) === null && !wasDeleted(row.value) ? [row.value] : []);
   const byHand = new Set(topics.filter(({ assignments }) => assignments.length > 0).map(({ topicId }) => topicId));
-  const records = created.map((topic): MetadataRecord => ({ type: "topicCreated", topic }));
+  const restores = new Map(topics.map(({ topicId, restore }) => [topicId, restore]));
+  const records = created.flatMap((topic): MetadataRecord[] => {
+    const [{ topicId }, restore] = [topic, restores.get(topic.topicId)];
+    return [{ type: "topicCreated", topic }, ...restore === undefined ? [] : [{ type: "topicRestoreChanged", topicId, restore } as const]];
+  });
   return { records: [...records, ...pinRecords(state, created.filter(({ topicId }) => byHand.has(topicId)))], reply: rows };
 }
 
@@ -145,7 +151,7 @@ class PlannedTopics {
   #added = 0;
   readonly placement: Placement;
 
-  constructor(readonly state: MetadataState, readonly rules: MetadataRules) {
+  constructor(readonly state: MetadataState, readonly rules: MetadataRules, readonly addedMax = PARTITIONS_PER_REQUEST_MAX) {
     this.placement = new Placement(state);
   }
 
@@ -263,7 +269,7 @@ function assignmentProblem(state: MetadataState, replicas: readonly number[], re
 function limitRefusal(topic: string, total: number, added: number, planned: PlannedTopics, rules: MetadataRules): Row<never> | null {
   const cannot = `Cannot create ${added} partition(s) of "${topic}"`;
   if (topic === SCHEMAS_TOPIC && total > 1) return refused("INVALID_PARTITIONS", `${cannot}: the schema registry needs exactly one`);
-  if (planned.added + added > PARTITIONS_PER_REQUEST_MAX) {
+  if (planned.added + added > planned.addedMax) {
     return refused(
       "POLICY_VIOLATION",
       `${cannot}: a request can create at most ${PARTITIONS_PER_REQUEST_MAX} partitions, use several requests`,

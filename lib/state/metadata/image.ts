@@ -72,6 +72,30 @@ export interface TopicImage {
   readonly partitions: readonly PartitionImage[];
   /** Values that were configured for this topic. All other settings have their defaults. */
   readonly configs: ReadonlyMap<string, string>;
+  /** Present until all steps of a restore from the bucket are finished. */
+  readonly restore?: TopicRestore;
+}
+
+/** The unfinished steps of the restore of a topic (decision 85). */
+export interface TopicRestore {
+  /** Where the records come from. Null once the logs are filled. Until then, clients cannot use the topic. */
+  readonly source: { readonly topicId: Uuid; readonly manifestNumber: number; readonly withDeletedRecords: boolean } | null;
+  /** Whether retention and compaction wait for an operator. */
+  readonly isUnconfirmed: boolean;
+  /** The number of replicas that the topic gets when the cluster has enough brokers. 0 if it has them. */
+  readonly replicationFactor: number;
+}
+
+/** The bucket that the cluster writes to, or that it is a copy of. */
+export interface BucketImage {
+  readonly url: string;
+  /** Random id in the manifests of this cluster. Unlike the cluster id, no other cluster can have it. */
+  readonly ownerId: Uuid;
+  readonly isReadOnly: boolean;
+  /** Whether the restore of the whole cluster is unfinished. */
+  readonly isRestoring: boolean;
+  /** Number of the manifest from which the cluster is restored. 0 if none is chosen. */
+  readonly restoredManifest: number;
 }
 
 /** Types of resources with settings. A broker resource with an empty name holds the defaults for all brokers. */
@@ -100,6 +124,8 @@ export interface MetadataImage {
   configured(type: ConfigResourceType): readonly string[];
   readonly features: ReadonlyMap<string, number>;
   readonly access: AccessImage;
+  /** Null if the cluster has never used one. */
+  readonly bucket: BucketImage | null;
   readonly partitionCount: number;
 }
 

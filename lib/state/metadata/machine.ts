@@ -5,6 +5,7 @@ import { type MetadataCommand, type MetadataReplies, type MetadataReply, refused
 import { changeAccess } from "./decide_access.ts";
 import { fenceBrokers, onlyCopies, registerBroker, unfenceBroker } from "./nodes/decide_brokers.ts";
 import { changeConfigs } from "./decide_configs.ts";
+import { changeBucket, finishRestoreStep } from "./decide_restores.ts";
 import { changeInSync, electLeaders } from "./partitions/decide_leaders.ts";
 import { createNodeList, joinNode, removeNode, updateNode } from "./nodes/decide_nodes.ts";
 import { reassignPartitions } from "./partitions/decide_moves.ts";
@@ -88,6 +89,10 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return raiseVersionLevel(state, command.level);
       case "changeVoter":
         return changeVoter(state, this.voters(), command);
+      case "changeBucket":
+        return changeBucket(state, command);
+      case "finishRestoreStep":
+        return finishRestoreStep(state, command);
       case "checkState":
         return { records: [{ type: "stateCheckRequested" }], reply: null };
       case "reportState":

@@ -23,7 +23,16 @@ import {
   Writer,
 } from "../../protocol/mod.ts";
 import { type AccessRecord, QUOTA_KEYS, SCRAM_MECHANISMS } from "../access/types.ts";
-import type { BrokerImage, ConfigResourceType, EndpointImage, NodeImage, PartitionImage, TopicImage } from "./image.ts";
+import type {
+  BrokerImage,
+  BucketImage,
+  ConfigResourceType,
+  EndpointImage,
+  NodeImage,
+  PartitionImage,
+  TopicImage,
+  TopicRestore,
+} from "./image.ts";
 import * as schema from "./schemas.ts";
 import { levelOfRecordId, VERSION_FEATURE, VERSION_LEVEL_MAX, VERSION_LEVELS } from "./version_level.ts";
 
@@ -41,6 +50,8 @@ export type MetadataRecord =
   | { readonly type: "nodeLeaving"; readonly id: NodeId; readonly isLeaving: boolean }
   | { readonly type: "topicCreated"; readonly topic: TopicImage }
   | { readonly type: "topicPinned"; readonly topicId: Uuid; readonly isPinned: boolean }
+  | { readonly type: "topicRestoreChanged"; readonly topicId: Uuid; readonly restore: TopicRestore }
+  | { readonly type: "bucketChanged"; readonly bucket: BucketImage }
   | { readonly type: "topicDeleted"; readonly topicId: Uuid }
   | { readonly type: "partitionsAdded"; readonly topicId: Uuid; readonly partitions: readonly PartitionImage[] }
   /** The new state of existing partitions: their leaders, replicas and epochs. */
@@ -175,6 +186,18 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
     schema.topicPinned,
     ({ topicId, isPinned }) => ({ topicId, isPinned }),
     ({ topicId, isPinned }) => ({ type: "topicPinned", topicId, isPinned }),
+  ),
+  bucketChanged: codec<"bucketChanged", Infer<typeof schema.bucketChanged>, Draft<typeof schema.bucketChanged>>(
+    25,
+    schema.bucketChanged,
+    ({ bucket }) => bucket,
+    (bucket) => ({ type: "bucketChanged", bucket }),
+  ),
+  topicRestoreChanged: codec<"topicRestoreChanged", Infer<typeof schema.topicRestoreChanged>, Draft<typeof schema.topicRestoreChanged>>(
+    26,
+    schema.topicRestoreChanged,
+    ({ topicId, restore }) => ({ topicId, ...restore, source: restore.source === null ? [] : [restore.source] }),
+    ({ topicId, source: [source = null], ...rest }) => ({ type: "topicRestoreChanged", topicId, restore: { source, ...rest } }),
   ),
   configsChanged: codec<"configsChanged", Infer<typeof schema.configsChanged>, Draft<typeof schema.configsChanged>>(
     6,

@@ -135,3 +135,21 @@ export const quotaChanged = message({
 });
 
 export const firstUserCreated = message({ name: "FirstUserCreated", ...stored, fields: {} });
+
+export const bucketChanged = message({
+  name: "BucketChanged",
+  ...stored,
+  fields: { url: string, ownerId: uuid, isReadOnly: bool, isRestoring: bool, restoredManifest: int64 },
+});
+
+/** `source` has one item, or is empty. */
+export const topicRestoreChanged = message({
+  name: "TopicRestoreChanged",
+  ...stored,
+  fields: {
+    topicId: uuid,
+    source: array({ topicId: uuid, manifestNumber: int64, withDeletedRecords: bool }),
+    isUnconfirmed: bool,
+    replicationFactor: int32,
+  },
+});

@@ -35,7 +35,11 @@ function* records(state: MetadataState): Iterable<MetadataRecord> {
   for (const id of [...state.leaving].sort((a, b) => a - b)) yield { type: "nodeLeaving", id, isLeaving: true };
   if (state.nextProducerId > 0) yield { type: "producerIdsReserved", next: producerId(state.nextProducerId) };
   for (const topicId of state.deletedTopics) yield { type: "topicDeleted", topicId };
-  for (const [, topic] of [...state.topics].sort(byKey)) yield { type: "topicCreated", topic };
+  for (const [, topic] of [...state.topics].sort(byKey)) {
+    yield { type: "topicCreated", topic };
+    if (topic.restore !== undefined) yield { type: "topicRestoreChanged", topicId: topic.topicId, restore: topic.restore };
+  }
+  if (state.bucket !== null) yield { type: "bucketChanged", bucket: state.bucket };
   for (const topicId of [...state.pinned].sort()) yield { type: "topicPinned", topicId, isPinned: true };
   for (const resource of overridable) {
     for (const name of [...state.configured(resource)].sort()) {

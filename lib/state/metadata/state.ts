@@ -6,7 +6,17 @@ import { type NodeId, type ProducerId, producerId, type Uuid, ZERO_UUID } from "
 import { AccessState } from "../access/state.ts";
 import { configBytesOf } from "./config_budget.ts";
 import { DeltaRecorder } from "./delta.ts";
-import type { BrokerImage, ConfigResourceType, MetadataDelta, MetadataImage, NodeImage, PartitionImage, TopicImage } from "./image.ts";
+import type {
+  BrokerImage,
+  BucketImage,
+  ConfigResourceType,
+  MetadataDelta,
+  MetadataImage,
+  NodeImage,
+  PartitionImage,
+  TopicImage,
+  TopicRestore,
+} from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 
 /**
@@ -34,6 +44,7 @@ export class MetadataState implements MetadataImage {
   #configs = new Map<ConfigResourceType, Map<string, ReadonlyMap<string, string>>>();
   #features = new Map<string, number>();
   #access = new AccessState();
+  #bucket: BucketImage | null = null;
   #partitionCount = 0;
   #configBytes = 0;
   #nextProducerId: ProducerId = producerId(0);
@@ -70,6 +81,9 @@ export class MetadataState implements MetadataImage {
   }
   get access(): AccessState {
     return this.#access;
+  }
+  get bucket(): BucketImage | null {
+    return this.#bucket;
   }
   get partitionCount(): number {
     return this.#partitionCount;
@@ -138,6 +152,11 @@ export class MetadataState implements MetadataImage {
         if (record.isPinned) this.#pinned.add(record.topicId);
         else this.#pinned.delete(record.topicId);
         return;
+      case "topicRestoreChanged":
+        return this.#changeRestore(record.topicId, record.restore);
+      case "bucketChanged":
+        this.#bucket = record.bucket;
+        return;
       case "topicDeleted":
         return this.#delete(record.topicId);
       case "partitionsAdded":
@@ -187,6 +206,7 @@ export class MetadataState implements MetadataImage {
     copy.#configs = new Map([...this.#configs].map(([type, byName]) => [type, new Map(byName)]));
     copy.#features = new Map(this.#features);
     copy.#access = this.#access.clone();
+    copy.#bucket = this.#bucket;
     copy.#partitionCount = this.#partitionCount;
     copy.#configBytes = this.#configBytes;
     copy.#nextProducerId = this.#nextProducerId;
@@ -233,6 +253,14 @@ export class MetadataState implements MetadataImage {
     const partitions = [...topic.partitions];
     for (const partition of changed) if (partition.partition < partitions.length) partitions[partition.partition] = partition;
     this.#change({ ...topic, partitions });
+  }
+
+  #changeRestore(topicId: Uuid, restore: TopicRestore): void {
+    const found = this.topicById(topicId);
+    if (found === null) return;
+    const { restore: _, ...topic } = found;
+    const isFinished = restore.source === null && !restore.isUnconfirmed && restore.replicationFactor === 0;
+    this.#change(isFinished ? topic : { ...topic, restore });
   }
 
   #removeNode(id: NodeId, brokerEpoch: number): void {

@@ -15,6 +15,8 @@ export const VERSION_LEVELS = {
   elastic: 2,
   /** Share groups: their records in `__consumer_offsets`, and their requests between nodes. */
   queues: 3,
+  /** The bucket: its records in the metadata, and its requests between nodes. */
+  bucket: 4,
 } as const;
 
 /** What each level permits, starting with level 1. Never change the row of a released level: add a level instead. */
@@ -22,6 +24,7 @@ const LEVELS = [
   { lastRecordId: 16, peerVersion: 5 },
   { lastRecordId: 24, peerVersion: 6 },
   { lastRecordId: 24, peerVersion: 7 },
+  { lastRecordId: 26, peerVersion: 8 },
 ] as const;
 
 /** The highest level that this version supports. */

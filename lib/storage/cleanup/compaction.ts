@@ -39,7 +39,7 @@ const WRITE_BYTES = 1024 * 1024;
  */
 export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | null {
   const { cleanupPolicy, minCompactionLagMs, maxCompactionLagMs, minCleanableDirtyRatio } = log.settings;
-  if (!cleanupPolicy.compact || log.offlineReason !== null || log.isClosed) return null;
+  if (!cleanupPolicy.compact || log.settings.keepsDuplicates || log.offlineReason !== null || log.isClosed) return null;
   if (log.damage.isRepairable && log.damage.range !== null) return null;
   const limit = Math.min(log.firstUnstableOffset, log.highWatermark, log.producerStates.committedOffset);
   const active = log.segments.at(-1);

@@ -22,8 +22,9 @@ import {
   CorruptRecords,
   errorName,
   Fetch,
-  hasDeleteHorizon,
   type Infer,
+  isReplaced,
+  offsetOfAnchor,
   originOf,
   readBatchHeader,
   type Uuid,
@@ -44,17 +45,6 @@ export type Fetched = Infer<typeof Fetch.response>["responses"][number]["partiti
  * returns with an old data directory writes other records at the same offsets, and with the same leader epoch.
  */
 export type Anchor = BatchHeader | null;
-
-export const offsetOfAnchor = ({ baseOffset, lastOffsetDelta }: BatchHeader): number => baseOffset + lastOffsetDelta;
-
-/** Returns whether `fetched`, which was read at the anchor's offset, begins with another batch. Compaction may have changed the anchor. */
-export function isReplaced(anchor: BatchHeader, fetched: Uint8Array): boolean {
-  const found = readBatchHeader(fetched);
-  const isRemoved = found.baseOffset > offsetOfAnchor(anchor);
-  const hasSameOffsets = found.baseOffset === anchor.baseOffset && found.lastOffsetDelta === anchor.lastOffsetDelta;
-  const isCompacted = found.producerId === anchor.producerId && (found.recordCount < anchor.recordCount || hasDeleteHorizon(found));
-  return !isRemoved && !(hasSameOffsets && (found.crc === anchor.crc || isCompacted));
-}
 
 /** Returns the anchor of a copy that ends at `endOffset`. Call this before the copy is compared with the source. */
 export async function anchorAt(requests: AdminContext, place: Place, endOffset: number): Promise<Anchor> {

@@ -5,13 +5,15 @@ import {
   errorCode as codeOf,
   errorName,
   Fetch,
+  isReplaced,
   LOG_OVERHEAD_BYTES,
   MAGIC_V2,
+  offsetOfAnchor,
   readMagic,
   type Uuid,
   wholeBatchAt,
 } from "../../protocol/mod.ts";
-import { batchAt, converted, FETCH_BYTES, type Fetched, isReplaced, offsetOfAnchor, READ_COMMITTED, topicsIn } from "../copy/export.ts";
+import { batchAt, converted, FETCH_BYTES, type Fetched, READ_COMMITTED, topicsIn } from "../copy/export.ts";
 import { appendAt, appendsOf, isAtOtherOffset } from "../copy/import.ts";
 import { nameOf, sumOf, valueOf } from "../copy/types.ts";
 import { slicesOf } from "../copy/work.ts";

@@ -1,0 +1,94 @@
+/** Brings the metadata in the catalog up to date with that of the cluster. Pure. */
+import type { EffectiveSettings } from "../../config/mod.ts";
+import { TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
+import { type MetadataImage, QUOTA_KEYS, SCRAM_MECHANISMS, targetReplicas, type TopicImage, VERSION_FEATURE } from "../../state/mod.ts";
+import type { Draft } from "./catalog.ts";
+import { endOf, type Entry, hasRecords, type Settings, type TopicMetadata } from "./types.ts";
+
+/** Settings that fit only the nodes of one cluster, or only one restore. */
+const NOT_COPIED = /\.throttled\.(replicas|rate)$|^controller\.quorum\.size$|^bucket\.restore\./;
+
+/** A restore ends all transactions, and a topic that is being filled has only records from the bucket. */
+const isCopied = ({ name, restore }: TopicImage): boolean => name !== TRANSACTIONS_TOPIC && !restore?.source;
+
+const isEqual = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
+
+export function updateTopics(draft: Draft, image: MetadataImage): void {
+  const { topics } = draft.catalog;
+  for (const { metadata } of topics.values()) {
+    const { topicId } = metadata;
+    if (image.topicById(topicId) !== null) continue;
+    // A node that returns with an old copy of its disk lacks topics that no user has deleted.
+    draft.noteDeletion(metadata, image.deletedTopics.has(topicId) ? "topic" : "lost");
+    draft.add({ type: "topicRemoved", topicId });
+  }
+  for (const topic of image.topics.values()) {
+    if (!isCopied(topic)) continue;
+    const [metadata, before] = [metadataOf(topic), topics.get(topic.topicId)];
+    if (isEqual(metadata, before?.metadata)) continue;
+    if (before !== undefined && metadata.partitionCount < before.metadata.partitionCount) draft.noteDeletion(before.metadata, "lost");
+    draft.add({ type: "topic", metadata });
+    if (hasRecords(metadata)) continue;
+    for (const [partition, copy] of topics.get(topic.topicId)!.partitions.entries()) {
+      if (endOf(copy) === 0) continue;
+      draft.noteDeletion(metadata, "records");
+      draft.add({ type: "reset", topicId: topic.topicId, partition, startOffset: 0, history: copy.history });
+    }
+  }
+}
+
+function metadataOf({ topicId, name, partitions, configs, restore }: TopicImage): TopicMetadata {
+  const highest = (value: (partition: TopicImage["partitions"][number]) => number) =>
+    partitions.reduce((max, partition) => Math.max(max, value(partition)), 0);
+  return {
+    topicId,
+    name,
+    partitionCount: partitions.length,
+    replicationFactor: Math.max(restore?.replicationFactor ?? 0, highest((partition) => targetReplicas(partition).length)),
+    leaderEpoch: highest(({ leaderEpoch }) => leaderEpoch),
+    settings: settingsOf(configs),
+  };
+}
+
+function settingsOf(values: EffectiveSettings): Settings {
+  const copied = [...values].flatMap(([name, value]) => value === null || NOT_COPIED.test(name) ? [] : [[name, value] as const]);
+  return Object.fromEntries(copied.sort(([a], [b]) => a < b ? -1 : 1));
+}
+
+export function updateEntries(draft: Draft, image: MetadataImage, cleanupDefaults: EffectiveSettings): void {
+  const stale = new Set(draft.catalog.entries.keys());
+  for (const [parts, entry] of entriesOf(image, cleanupDefaults)) {
+    const key = JSON.stringify([entry.type, ...parts]);
+    stale.delete(key);
+    if (!isEqual(entry, draft.catalog.entries.get(key))) draft.add({ type: "entry", key, entry });
+  }
+  for (const key of stale) draft.add({ type: "entry", key, entry: null });
+}
+
+/** Yields each entry with the values that identify it. */
+function* entriesOf(image: MetadataImage, cleanupDefaults: EffectiveSettings): Iterable<readonly [readonly unknown[], Entry]> {
+  yield [[], { type: "cleanupDefaults", settings: settingsOf(cleanupDefaults) }];
+  for (const [feature, level] of image.features) if (feature !== VERSION_FEATURE) yield [[feature], { type: "feature", feature, level }];
+  for (const resource of ["broker", "group", "client-metrics"] as const) {
+    // The nodes of a restored cluster are other ones.
+    for (const name of resource === "broker" ? [""] : image.configured(resource)) {
+      yield [[resource, name], { type: "settings", resource, name, settings: settingsOf(image.configs(resource, name)) }];
+    }
+  }
+  for (const { resourceType, resourceName, patternType, principal, host, operation, permission } of image.access.acls()) {
+    const acl = { resourceType, resourceName, patternType, principal, host, operation, permission };
+    yield [Object.values(acl), { type: "aclChanged", acl, isPresent: true }];
+  }
+  for (const [user, credentials] of image.access.users) {
+    for (const mechanism of SCRAM_MECHANISMS) {
+      const credential = credentials[mechanism];
+      if (credential !== undefined) yield [[user, mechanism], { type: "credentialChanged", user, mechanism, credential }];
+    }
+  }
+  for (const [entityKey, { entity, values }] of image.access.quotas) {
+    for (const key of QUOTA_KEYS) {
+      const value = values[key];
+      if (value !== undefined) yield [[entityKey, key], { type: "quotaChanged", entity, key, value }];
+    }
+  }
+}

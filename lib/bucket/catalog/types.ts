@@ -1,0 +1,125 @@
+/** The content of the catalog, and its changes. Manifests store the changes as JSON (docs/internals/disk-format.md). */
+import type { AnchorBatch, Uuid } from "../../protocol/mod.ts";
+import type { AccessRecord } from "../../state/mod.ts";
+import type { Deletion } from "../types.ts";
+
+export type Settings = Readonly<Record<string, string>>;
+
+export interface PartitionKey {
+  readonly topicId: Uuid;
+  readonly partition: number;
+}
+
+export const keyOf = ({ topicId, partition }: PartitionKey): string => `${topicId}/${partition}`;
+
+/** The batches of one partition in one pack. */
+export interface Chunk {
+  readonly pack: string;
+  readonly position: number;
+  readonly bytes: number;
+  readonly crc: number;
+  /** Batches that end before this offset are deleted or replaced, although the pack still has them. */
+  readonly baseOffset: number;
+  readonly endOffset: number;
+  /** The values of the log: `cleanedTo` before the batches were read, and `purgeOffset` afterward. */
+  readonly cleanedTo: number;
+  readonly purgeOffset: number;
+}
+
+/** An object with chunks. */
+export interface Pack {
+  readonly name: string;
+  readonly bytes: number;
+  readonly crc: number;
+  /** Since when the pack has records that are deleted, or stored again elsewhere. */
+  readonly wastefulSinceMs?: number;
+  /** The first manifest that has no chunk in this pack. */
+  readonly retiredIn?: number;
+  readonly isDamaged?: true;
+}
+
+/** The last batch that was uploaded. If the log has another one at its offset, the log no longer continues the copy. */
+export type Anchor = AnchorBatch & { readonly partitionLeaderEpoch: number };
+
+export interface PartitionCopy {
+  readonly startOffset: number;
+  /** Each begins at the end of the previous one, and the first at `startOffset`. */
+  readonly chunks: readonly Chunk[];
+  /** Null if there is nothing to compare. */
+  readonly anchor: Anchor | null;
+  /** Counts how often the log has lost records, so that its copy began anew. */
+  readonly history: number;
+}
+
+export const endOf = ({ chunks, startOffset }: PartitionCopy): number => chunks.at(-1)?.endOffset ?? startOffset;
+
+export interface TopicMetadata {
+  readonly topicId: Uuid;
+  readonly name: string;
+  readonly partitionCount: number;
+  readonly replicationFactor: number;
+  /** The highest one of its partitions. */
+  readonly leaderEpoch: number;
+  readonly settings: Settings;
+}
+
+export const hasRecords = ({ settings }: TopicMetadata): boolean => settings["bucket.enable"]?.trim().toLowerCase() !== "false";
+
+export interface TopicCopy {
+  readonly metadata: TopicMetadata;
+  readonly partitions: readonly PartitionCopy[];
+}
+
+/** A part of the metadata that belongs to no topic. */
+export type Entry =
+  | AccessRecord
+  | {
+    readonly type: "settings";
+    readonly resource: "broker" | "group" | "client-metrics";
+    readonly name: string;
+    readonly settings: Settings;
+  }
+  /** The settings that delete records, for a topic that does not set them. */
+  | { readonly type: "cleanupDefaults"; readonly settings: Settings }
+  | { readonly type: "feature"; readonly feature: string; readonly level: number };
+
+export interface StoredDeletion extends Pick<Deletion, "kind" | "atMs"> {
+  readonly metadata: TopicMetadata;
+  /** The last manifest before the deletion. */
+  readonly manifestNumber: number;
+}
+
+export type Change =
+  | { readonly type: "entry"; readonly key: string; readonly entry: Entry | null }
+  | { readonly type: "topic"; readonly metadata: TopicMetadata }
+  | { readonly type: "topicRemoved"; readonly topicId: Uuid }
+  /** Removes all chunks. */
+  | PartitionKey & { readonly type: "reset"; readonly startOffset: number; readonly history: number }
+  | PartitionKey & { readonly type: "start"; readonly startOffset: number }
+  /** Adds a chunk at the end, or replaces the same offsets in others. */
+  | PartitionKey & { readonly type: "chunk"; readonly chunk: Chunk }
+  | PartitionKey & { readonly type: "anchor"; readonly anchor: Anchor | null }
+  /** Adds a pack, or changes it. */
+  | { readonly type: "pack"; readonly pack: Pack }
+  /** Replaces an earlier deletion of the same topic and kind. */
+  | { readonly type: "deletion"; readonly deletion: StoredDeletion }
+  | { readonly type: "lossConfirmed"; readonly topicId: Uuid }
+  | { readonly type: "snapshot"; readonly snapshot: Snapshot }
+  /** Gives up the manifests before a snapshot, and everything that only they need. */
+  | { readonly type: "expired"; readonly snapshotNumber: number };
+
+/** A manifest that has the whole catalog. */
+export interface Snapshot {
+  readonly number: number;
+  readonly atMs: number;
+}
+
+export interface ManifestHeader {
+  /** Counts the manifests of a bucket, from 1. */
+  readonly number: number;
+  /** The latest snapshot. Equals `number` if this manifest is one. */
+  readonly snapshotNumber: number;
+  readonly atMs: number;
+  readonly ownerId: Uuid;
+  readonly clusterId: Uuid;
+}

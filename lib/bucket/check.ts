@@ -1,0 +1,69 @@
+/** Decides at the start of a node whether its cluster may use the bucket, and begins a restore. */
+import { refusalBelowLevel, VERSION_LEVELS } from "../state/mod.ts";
+import { type Context, log } from "./context.ts";
+import { BucketUnusable, problemOf } from "./errors.ts";
+import { latestHeader } from "./objects/load.ts";
+import { newOwnerId } from "./upload/writer.ts";
+
+const METADATA_MS = 60_000;
+
+/**
+ * A cluster that has used this bucket before also starts while it is down.
+ * @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded}
+ */
+export async function checkAtStart(context: Context): Promise<void> {
+  const { services: { io, controller, settings }, store } = context;
+  if (controller.image.bucket?.url !== store.url) await checkNewBucket(context);
+  else if (!controller.image.bucket.isReadOnly) {
+    void probeUnlessFenced(context).catch((error) => log("error", "Cannot use the bucket", { cause: problemOf(io, error) }));
+  }
+  const { bucket } = controller.image;
+  if (bucket?.url !== store.url) return;
+  if (settings.bucketRestore && bucket.isReadOnly) {
+    throw new BucketUnusable(
+      `Cannot take over "${store.url}": this cluster was made with --restore-copy, and may lack later changes. Use --restore on empty disks`,
+    );
+  }
+  if (settings.bucketRestoreCopy && !bucket.isReadOnly) {
+    throw new BucketUnusable(`Cannot use --restore-copy: this cluster writes to "${store.url}". Make the copy on empty disks`);
+  }
+}
+
+async function probeUnlessFenced({ services, store }: Context): Promise<void> {
+  const latest = await latestHeader(store, await store.listManifests());
+  if (latest === null || latest.ownerId === services.controller.image.bucket?.ownerId) await store.probe();
+}
+
+async function checkNewBucket(context: Context): Promise<void> {
+  const { services: { io, controller, settings }, store, store: { url } } = context;
+  const restores = settings.bucketRestore || settings.bucketRestoreCopy;
+  const numbers = await store.listManifests();
+  const latest = await latestHeader(store, numbers);
+  // Another node of this cluster may have begun to use the bucket a moment ago.
+  await controller.catchUp(io.deadlines.in("bucket.metadata", METADATA_MS));
+  const { image } = controller;
+  const expected = image.bucket;
+  if (expected?.url === url) return expected.isReadOnly ? undefined : await store.probe();
+  if (expected?.isRestoring) return;
+  const isForeign = numbers.length > 0 && (latest === null || latest.ownerId !== expected?.ownerId);
+  if (!restores && !isForeign) return await store.probe();
+
+  const notEmpty = `this cluster has topics already. Restore on empty disks, or use another prefix`;
+  if (!restores) {
+    const whose = latest === null ? "another cluster" : `cluster ${latest.clusterId}, from ${new Date(latest.atMs).toISOString()}`;
+    const choices =
+      "To restore that cluster here, add --restore (this fences it if it still runs), or --restore-copy to leave the bucket " +
+      "untouched. To begin an empty cluster, give --bucket another prefix";
+    throw new BucketUnusable(
+      `Cannot use "${url}": it has a copy of ${whose}${image.topics.size > 0 ? `, and ${notEmpty}` : `. ${choices}`}`,
+    );
+  }
+  if (numbers.length === 0) throw new BucketUnusable(`Cannot restore "${url}": it has no copy of a cluster. Check the name and the prefix`);
+  const tooOld = refusalBelowLevel(image, VERSION_LEVELS.bucket, `restore "${url}"`);
+  if (tooOld !== null) throw new BucketUnusable(tooOld.message);
+  const isReadOnly = settings.bucketRestoreCopy;
+  if (!isReadOnly && image.topics.size === 0) await store.probe();
+  const next = { url, ownerId: newOwnerId(context), isReadOnly, isRestoring: true, restoredManifest: 0 };
+  await controller.changeBucket({ kind: "changeBucket", expected, next }, io.deadlines.in("bucket.metadata", METADATA_MS));
+  if (controller.image.bucket?.url !== url) throw new BucketUnusable(`Cannot restore "${url}": ${notEmpty}`);
+}

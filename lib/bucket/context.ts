@@ -1,0 +1,52 @@
+/** What all parts of the bucket on one node share. */
+import type { Services } from "../broker/mod.ts";
+import { type NodeId, nodeId, toNumberOrInfinity } from "../protocol/mod.ts";
+import type { Row } from "../state/mod.ts";
+import { logOf } from "../telemetry/mod.ts";
+import { StepFailed } from "./errors.ts";
+import type { Operations, ReplyOf, RequestOf } from "./messages.ts";
+import type { Store } from "./objects/store.ts";
+
+export const log = logOf("bucket");
+
+/** Number of packs that a node uploads or downloads at the same time. */
+export const PACKS_IN_MEMORY = 3;
+
+/** Internal sizes that are not settings. */
+export interface BucketLimits {
+  /** Size at which a pack is full. */
+  readonly packBytes: number;
+  readonly smallChunkBytes: number;
+  readonly mergeCount: number;
+  /** Number of manifests between two snapshots. */
+  readonly deltasMax: number;
+}
+
+export interface Context {
+  readonly services: Services;
+  readonly store: Store;
+  readonly limits: BucketLimits;
+  readonly isClosed: boolean;
+  /** Executes an operation on a node, which may be this one. */
+  call<Name extends keyof Operations>(node: NodeId, name: Name, request: RequestOf<Name>, budgetMs: number): Promise<Row<ReplyOf<Name>>>;
+}
+
+/** Time for a change of the metadata, or for a request to another node that does not use the bucket. */
+export const STEP_MS = 10_000;
+/** Time that the requests to the bucket which have begun may take after the budget of an operation. */
+export const FINISH_MS = 300_000;
+
+export const isController = ({ services, isClosed }: Context): boolean =>
+  !isClosed && services.controller.quorum().leader === services.nodeId;
+
+export const undoMs = ({ services }: Context): number => toNumberOrInfinity(services.settings.bucketUndoMs);
+
+/** Returns the brokers that may lead partitions. */
+export const activeBrokers = ({ services }: Context): readonly NodeId[] =>
+  [...services.controller.image.brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => nodeId(id));
+
+/** @throws {StepFailed} */
+export function valueOf<T>(row: Row<T>): T {
+  if (!row.ok) throw new StepFailed(row.message);
+  return row.value;
+}

@@ -1,0 +1,29 @@
+/** The errors of the bucket. */
+import { type Io, stopIfBroken } from "../io/mod.ts";
+import type { Refusal } from "../state/mod.ts";
+
+/** The bucket cannot be used like this, and a retry does not help. The message says what to do. */
+export class BucketUnusable extends Error {
+  override readonly name = "BucketUnusable";
+}
+
+/** A step has failed, and may succeed later. */
+export class StepFailed extends Error {
+  override readonly name = "StepFailed";
+}
+
+/** The request of an operator is refused. */
+export class Refused extends Error {
+  override readonly name = "Refused";
+  constructor(readonly refusal: Refusal) {
+    super(refusal.message);
+  }
+}
+
+export const SKIP_ADVICE = 'To restore all that is intact, set "bucket.restore.skip.damaged=true"';
+
+/** Returns the text of a failure that the caller reports and survives. A broken invariant stops the node. */
+export function problemOf(io: Io, error: unknown): string {
+  stopIfBroken(io, error);
+  return error instanceof Error ? error.message : String(error);
+}

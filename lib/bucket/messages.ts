@@ -1,0 +1,100 @@
+/** The requests between the nodes, and their replies. The controller sends most of them to the leaders of partitions. All are JSON. */
+import type { Uuid } from "../protocol/mod.ts";
+import type { Anchor, Chunk, Pack, PartitionKey } from "./catalog/types.ts";
+import type { BucketHealth, BucketStatus, TopicToRestore, Verification } from "./types.ts";
+
+/** The state of a log on its leader, which knows its high watermark. */
+export interface LogState extends PartitionKey {
+  readonly leaderEpoch: number;
+  readonly startOffset: number;
+  readonly stableOffset: number;
+  readonly highWatermark: number;
+  readonly endOffset: number;
+  readonly cleanedTo: number;
+  readonly purgeOffset: number;
+}
+
+export interface OffsetRange {
+  readonly from: number;
+  readonly end: number;
+}
+
+export interface UploadJob extends PartitionKey {
+  readonly leaderEpoch: number;
+  /** Compared with the log first. */
+  readonly anchor: Anchor | null;
+  /** In ascending order. May be empty. */
+  readonly ranges: readonly OffsetRange[];
+}
+
+export interface UploadResult extends PartitionKey {
+  /** Null if the anchor was not compared. */
+  continuesCopy: boolean | null;
+  /** The log start, if it has passed an offset that was to be read. Otherwise 0. */
+  startOffset: number;
+  /** The stored chunks in order, each with its last batch. They may end before the ranges do. */
+  readonly chunks: { readonly chunk: Chunk; readonly anchor: Anchor | null }[];
+  problem: string | null;
+}
+
+export interface Uploaded {
+  readonly packs: readonly Pack[];
+  readonly results: readonly UploadResult[];
+  /** Whether the time has ended before the jobs. */
+  readonly hasBacklog: boolean;
+  /** Why a pack could not be stored, or null. */
+  readonly problem: string | null;
+}
+
+/** A part of the restore of a partition: appends a chunk, or without one only a gap, and so fills the log up to `endOffset`. */
+export interface FillPiece extends PartitionKey {
+  /** The log must end here or later. */
+  readonly after: number;
+  readonly chunk: Chunk | null;
+  readonly endOffset: number;
+  /** The log start afterward. */
+  readonly startOffset: number;
+}
+
+/** The restored end of each partition. Group offsets beyond it are moved back. */
+export type TopicEnds = readonly { readonly name: string; readonly topicId: Uuid; readonly ends: readonly number[] }[];
+
+export interface FillFailure {
+  readonly topicId: Uuid;
+  readonly problem: string;
+  readonly isDamage: boolean;
+}
+
+/** What all nodes learn from the controller after each round. */
+export interface Report {
+  readonly problem: string | null;
+  /** Null if the controller cannot read the bucket. */
+  readonly counts: Pick<BucketHealth, "damagedObjectCount" | "lostTopicCount"> | null;
+  readonly isFenced: boolean;
+  /** Null if the controller has seen no complete copy. */
+  readonly ageMs: number | null;
+}
+
+/** The request and the reply of each operation. */
+export interface Operations {
+  /** Waits up to `waitMs` for the transactions that are open now. Null stands for all topics. */
+  survey(request: { readonly topicIds: readonly Uuid[] | null; readonly waitMs: number }): Promise<readonly LogState[]>;
+  /** Begins no new pack after `budgetMs`. */
+  upload(request: { readonly manifestNumber: number; readonly jobs: readonly UploadJob[]; readonly budgetMs: number }): Promise<Uploaded>;
+  /** The chunks of each step are in one pack. Begins no new step after `budgetMs`. */
+  fill(request: {
+    readonly steps: readonly (readonly FillPiece[])[];
+    /** Null unless the whole cluster is restored. */
+    readonly topicEnds: TopicEnds | null;
+    readonly skipsDamaged: boolean;
+    readonly budgetMs: number;
+  }): Promise<readonly FillFailure[]>;
+  report(request: Report): Promise<null>;
+  status(request: null): Promise<BucketStatus>;
+  verify(request: null): Promise<Verification>;
+  restoreTopic(request: TopicToRestore): Promise<null>;
+  confirm(request: { readonly topic: string | null }): Promise<null>;
+}
+
+export type RequestOf<Name extends keyof Operations> = Parameters<Operations[Name]>[0];
+export type ReplyOf<Name extends keyof Operations> = Awaited<ReturnType<Operations[Name]>>;

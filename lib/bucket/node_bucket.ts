@@ -1,0 +1,228 @@
+/** The bucket of one node: it executes the requests of the controller, knows the age of the copy, and works as the controller when elected. */
+import { type AnyHandler, callUntil, nodeOperation, type Services } from "../broker/mod.ts";
+import type { Deadline, ObjectStore } from "../io/mod.ts";
+import { bytes, type NodeId, string } from "../protocol/mod.ts";
+import { done, type MetadataDelta, refused, type Row } from "../state/mod.ts";
+import { checkAtStart } from "./check.ts";
+import { type BucketLimits, type Context, isController, log, PACKS_IN_MEMORY, STEP_MS } from "./context.ts";
+import { problemOf, Refused, StepFailed } from "./errors.ts";
+import type { Operations, ReplyOf, Report, RequestOf } from "./messages.ts";
+import { decodeJson, encodeJson } from "./objects/manifest.ts";
+import { Store } from "./objects/store.ts";
+import { OperatorRequests } from "./operations.ts";
+import { fill } from "./restore/filler.ts";
+import { Restorer } from "./restore/restorer.ts";
+import type { Bucket, BucketHealth, TopicToRestore } from "./types.ts";
+import { survey } from "./upload/survey.ts";
+import { upload } from "./upload/uploader.ts";
+import { Writer } from "./upload/writer.ts";
+
+const MIB = 1024 * 1024;
+const LIMITS: BucketLimits = { packBytes: 16 * MIB, smallChunkBytes: MIB, mergeCount: 32, deltasMax: 256 };
+const MESSAGE = { name: "PeerBucket", apiKey: 10_200, request: { url: string, name: string, json: bytes }, result: { json: bytes } };
+const NO_REPORT = "The controller does not report on the bucket. Check that all nodes have the same --bucket, and that a majority runs";
+
+export class NodeBucket implements Bucket, Context {
+  readonly services: Services;
+  readonly store: Store;
+  readonly limits: BucketLimits;
+  /** Execute the requests of other nodes. */
+  readonly handlers: readonly AnyHandler[];
+  isClosed = false;
+  readonly #send;
+  readonly #writer: Writer;
+  readonly #restorer: Restorer;
+  readonly #operations: Operations;
+  /** The operations with large buffers that are running. Only a former controller can have started a second one. */
+  readonly #running = new Set<keyof Operations>();
+  #watching: { cancel(): void } | null = null;
+  /** The Raft term in which this node has last begun its work as the controller. */
+  #term = -1;
+  #report: Report = { isFenced: false, ageMs: null, problem: null, counts: null };
+  /** Monotonic times: of the latest report, and up to which the copy is known to be complete. Both begin with the start. */
+  #reportedAt: number;
+  #completeAt: number | null = null;
+  readonly #startedAt: number;
+
+  constructor(services: Services, objects: ObjectStore, limits: Partial<BucketLimits>) {
+    const packBytes = Math.min(LIMITS.packBytes, Math.floor(services.memory.shareOf("bucket") / (PACKS_IN_MEMORY + 1)));
+    this.services = services;
+    this.store = new Store(services.io, objects);
+    this.limits = { ...LIMITS, packBytes, smallChunkBytes: Math.floor(packBytes / 16), ...limits };
+    this.#startedAt = this.#reportedAt = services.io.clock.mono();
+    this.#writer = new Writer(this, (report) => this.#publish(report));
+    this.#restorer = new Restorer(this);
+    const operator = new OperatorRequests(this, this.#writer, this.#restorer);
+    this.#operations = {
+      survey: (request) => survey(services, request),
+      upload: (request) => this.#alone("upload", () => upload(this, request)),
+      fill: (request) => this.#alone("fill", () => fill(this, request)),
+      report: (report) => Promise.resolve(this.#receive(report)),
+      status: () => Promise.resolve(operator.status(this.health)),
+      verify: () => Promise.resolve(operator.verify()),
+      restoreTopic: (topic) => operator.restoreTopic(topic).then(() => null),
+      confirm: ({ topic }) => operator.confirm(topic).then(() => null),
+    };
+    const operation = nodeOperation(services, MESSAGE, async ({ url, name, json }) => {
+      if (url !== this.store.url) {
+        return refused("INVALID_CONFIG", `It has the bucket "${this.store.url}". Give all nodes the same --bucket`);
+      }
+      const row = await this.#execute(name as keyof Operations, decodeJson(json) as never);
+      return row.ok ? done({ json: encodeJson(row.value) }) : row;
+    });
+    this.handlers = [operation.handler];
+    this.#send = operation.at;
+  }
+
+  get stats(): Bucket["stats"] {
+    return this.store.stats;
+  }
+
+  get health(): BucketHealth {
+    const { io, settings: { bucketLagMs: lagMs }, controller: { image } } = this.services;
+    const { url } = this.store;
+    const { isFenced, problem, counts } = this.#report;
+    const bucket = image.bucket?.url === url ? image.bucket : null;
+    const state = bucket?.isRestoring ? "restoring" : bucket?.isReadOnly ? "read-only" : isFenced ? "fenced" : "copying";
+    const [now, writes] = [io.clock.mono(), state === "copying" || state === "fenced"];
+    const isSilent = writes && now - this.#reportedAt > 2 * lagMs + STEP_MS;
+    const unconfirmed = [...image.topics.values()].filter(({ restore }) => restore?.isUnconfirmed && !restore.source);
+    return {
+      url,
+      state,
+      ageMs: writes ? Math.ceil(now - (this.#completeAt ?? this.#startedAt)) : 0,
+      lagMs,
+      problem: problem ?? (!isSilent ? null : isController(this) ? "The bucket or a node responds slowly" : NO_REPORT),
+      unconfirmedTopicCount: unconfirmed.length,
+      ...counts ?? { damagedObjectCount: 0, lostTopicCount: 0 },
+    };
+  }
+
+  status(deadline: Deadline) {
+    return this.#atController("status", null, deadline);
+  }
+  verify(deadline: Deadline) {
+    return this.#atController("verify", null, deadline);
+  }
+  restoreTopic(topic: TopicToRestore, deadline: Deadline) {
+    return this.#atController("restoreTopic", topic, deadline);
+  }
+  confirm(topic: string | null, deadline: Deadline) {
+    return this.#atController("confirm", { topic }, deadline);
+  }
+
+  /** See `checkAtStart`. */
+  check(): Promise<void> {
+    return checkAtStart(this);
+  }
+
+  /** Begins the background work, and resolves when the cluster is not being restored. @throws {BucketUnusable} */
+  async start(): Promise<void> {
+    const { controller } = this.services;
+    const restored = Promise.withResolvers<void>();
+    const wasRestoring = controller.image.bucket?.isRestoring === true;
+    let isRestoring = wasRestoring;
+    this.#watching = controller.onApplied((delta, { bucket }) => {
+      if (isRestoring && !bucket?.isRestoring) [isRestoring, this.#term] = [false, -1];
+      if (!isRestoring) restored.resolve();
+      this.#follow(delta);
+    });
+    this.#follow(null);
+    if (!wasRestoring) return;
+    log("info", "Restoring the cluster from the bucket. Clients can connect afterward", { url: this.store.url });
+    this.#restorer.onFailure = restored.reject;
+    await restored.promise;
+    this.#reportedAt = this.#completeAt = this.services.io.clock.mono();
+    const next = 'Retention and compaction wait until you have checked the topics, and run "barnabas bucket confirm"';
+    log("info", "The cluster is restored", { topics: controller.image.topics.size, next });
+  }
+
+  /** The only broker of a cluster copies its latest changes first, until the deadline. Otherwise the other nodes do so. */
+  async stop(deadline: Deadline): Promise<void> {
+    const { io, controller } = this.services;
+    if (isController(this) && controller.image.brokers.size === 1 && this.health.state === "copying") {
+      const askedAt = io.clock.mono();
+      await this.#writer.loop.wakeUntil(deadline);
+      const { ageMs, problem } = this.health;
+      if (ageMs > Math.ceil(io.clock.mono() - askedAt)) log("warn", "The bucket lacks the latest changes", { ageMs, problem });
+    }
+    this.close();
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.#watching?.cancel();
+    this.#writer.loop.close();
+    this.#restorer.loop.close();
+  }
+
+  async call<Name extends keyof Operations>(
+    node: NodeId,
+    name: Name,
+    request: RequestOf<Name>,
+    budgetMs: number,
+  ): Promise<Row<ReplyOf<Name>>> {
+    const { io, nodeId } = this.services;
+    if (node === nodeId) return await this.#execute(name, request);
+    const message = { url: this.store.url, name, json: encodeJson(request) };
+    const row = await this.#send(node, message, callUntil(io.deadlines.in(`bucket.${name}`, budgetMs)));
+    if (row.ok) return done(decodeJson(row.value.json) as ReplyOf<Name>);
+    const advice = row.error === "REQUEST_TIMED_OUT" ? ". Check that it runs, and has the same --bucket" : "";
+    return refused(row.error, `Node ${node}: ${row.message}${advice}`);
+  }
+
+  #atController<Name extends keyof Operations>(name: Name, request: RequestOf<Name>, deadline: Deadline): Promise<Row<ReplyOf<Name>>> {
+    const { io, controller } = this.services;
+    const { leader } = controller.quorum();
+    if (leader !== null) return this.call(leader, name, request, deadline.at - io.clock.mono());
+    return Promise.resolve(refused("NOT_CONTROLLER", "The cluster has no controller: check that a majority of the nodes runs"));
+  }
+
+  async #execute<Name extends keyof Operations>(name: Name, request: RequestOf<Name>): Promise<Row<ReplyOf<Name>>> {
+    if (this.isClosed) return refused("BROKER_NOT_AVAILABLE", "The node is stopping");
+    try {
+      return done(await this.#operations[name](request as never) as ReplyOf<Name>);
+    } catch (error) {
+      return error instanceof Refused ? error.refusal : refused("REQUEST_TIMED_OUT", problemOf(this.services.io, error));
+    }
+  }
+
+  async #alone<T>(name: keyof Operations, run: () => Promise<T>): Promise<T> {
+    if (this.#running.has(name)) throw new StepFailed("An earlier request to the bucket is still running");
+    this.#running.add(name);
+    try {
+      return await run();
+    } finally {
+      this.#running.delete(name);
+    }
+  }
+
+  /** Wakes the background work that a change of the metadata concerns. */
+  #follow(delta: MetadataDelta | null): void {
+    if (!isController(this)) return;
+    const { term } = this.services.controller.quorum();
+    const isNew = term !== this.#term || delta === null || delta.configsChanged.some(({ type }) => type === "broker");
+    this.#term = term;
+    if (isNew) void this.#writer.loop.wake();
+    const concernsRestore = isNew || delta.brokersChanged ||
+      [...delta.topicsCreated, ...delta.topicsChanged].some(({ restore }) => restore);
+    if (concernsRestore) void this.#restorer.loop.wake();
+  }
+
+  #publish(report: Report): void {
+    const { nodeId, controller: { image } } = this.services;
+    const { problem } = report;
+    if (problem !== null && problem !== this.#report.problem) log("warn", "The bucket is not up to date", { problem });
+    if (problem === null && this.#report.problem !== null) log("info", "The bucket is up to date again");
+    this.#receive(report);
+    // A node that misses a report gets the next one, and shows an older copy meanwhile.
+    for (const node of image.nodes.keys()) if (node !== nodeId) void this.call(node, "report", this.#report, STEP_MS);
+  }
+
+  #receive(report: Report): null {
+    this.#reportedAt = this.services.io.clock.mono();
+    if (report.ageMs !== null) this.#completeAt = Math.max(this.#completeAt ?? -Infinity, this.#reportedAt - report.ageMs);
+    this.#report = { ...report, counts: report.counts ?? this.#report.counts };
+    return null;
+  }
+}

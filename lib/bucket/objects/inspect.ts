@@ -1,0 +1,80 @@
+/** Shows what a bucket can restore, and checks its objects. Needs no cluster. */
+import type { Io, ObjectStore } from "../../io/mod.ts";
+import { crc32c } from "../../protocol/mod.ts";
+import { contentsOf, sizeOf } from "../catalog/contents.ts";
+import type { Pack } from "../catalog/types.ts";
+import { BucketUnusable, problemOf, SKIP_ADVICE } from "../errors.ts";
+import type { BucketContents, Verification } from "../types.ts";
+import { loadCatalog, type Loaded, numbersFrom, readManifests } from "./load.ts";
+import { manifestKey, packKey, readingAhead, Store } from "./store.ts";
+
+const LISTED_MAX = 100;
+const READS_MAX = 2;
+
+export const damagedManifest = (url: string, number: number): string =>
+  `Cannot read the latest state of "${url}": "${manifestKey(number)}" is damaged or missing. ` +
+  `If its cluster still runs, run "barnabas bucket verify" there. ${SKIP_ADVICE}`;
+
+/** Returns null if the bucket is empty. @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded} */
+export async function readContents(io: Io, objects: ObjectStore): Promise<BucketContents | null> {
+  const { catalog, damaged } = await loadCatalog(new Store(io, objects));
+  if (damaged !== null) throw new BucketUnusable(damagedManifest(objects.url, damaged));
+  return contentsOf(objects.url, catalog);
+}
+
+/** Reads the latest manifests and all packs, and compares their checksums. The result has the reason if that is impossible. */
+export async function verifyBucket(io: Io, objects: ObjectStore, onProgress: (state: Verification) => void): Promise<Verification> {
+  return (await verify(new Store(io, objects), onProgress, () => false)).verification;
+}
+
+export interface Damage {
+  readonly packs: readonly string[];
+  readonly hasManifests: boolean;
+}
+
+/** Calls `onProgress` for the first time before it returns. */
+export async function verify(store: Store, onProgress: (state: Verification) => void, isStopped: () => boolean) {
+  const startedAtMs = store.io.clock.wall();
+  let state: Verification = { startedAtMs, state: "running", failure: null, checkedBytes: 0, totalBytes: 0, damagedCount: 0, damaged: [] };
+  const update = (changes: Partial<Verification>) => onProgress(state = { ...state, ...changes });
+  const found = new Map<string, string>();
+  let manifests: readonly number[] = [];
+  update({});
+  try {
+    const loaded = await loadCatalog(store);
+    if (loaded.lastNumber === 0) throw new BucketUnusable(`Cannot verify "${store.url}": it has no copy of a cluster`);
+    manifests = await damagedManifests(store, loaded);
+    // A pack that was replaced because of its damage can only expire.
+    const packs = [...loaded.catalog.packs.values()].filter(({ isDamaged, retiredIn }) => !isDamaged || retiredIn === undefined);
+    update({ totalBytes: sizeOf(packs) });
+    for await (const [pack, problem] of readingAhead(packs, READS_MAX, (pack) => problemOfPack(store, pack))) {
+      if (isStopped()) throw new BucketUnusable("The node has stopped, or is no longer the controller. Verify again");
+      if (problem !== null) found.set(pack.name, pack.retiredIn === undefined ? problem : `${problem}, and is only kept to undo deletions`);
+      update({ checkedBytes: state.checkedBytes + pack.bytes });
+    }
+    // The cluster may have deleted expired packs meanwhile.
+    const { packs: needed } = found.size > 0 && manifests.length === 0 ? (await loadCatalog(store)).catalog : loaded.catalog;
+    for (const name of found.keys()) if (!needed.has(name)) found.delete(name);
+  } catch (error) {
+    state = { ...state, failure: problemOf(store.io, error) };
+  }
+  const damaged = [
+    ...manifests.map((number) => ({ key: manifestKey(number), problem: "is damaged or missing" })),
+    ...Array.from(found, ([name, problem]) => ({ key: packKey(name), problem })),
+  ];
+  update({ state: state.failure === null ? "done" : "failed", damagedCount: damaged.length, damaged: damaged.slice(0, LISTED_MAX) });
+  return { verification: state, damage: { packs: [...found.keys()], hasManifests: manifests.length > 0 } satisfies Damage };
+}
+
+async function damagedManifests(store: Store, { latest, lastNumber }: Loaded): Promise<readonly number[]> {
+  const damaged: number[] = [];
+  for await (const [number, manifest] of readManifests(store, numbersFrom(latest?.snapshotNumber ?? lastNumber, lastNumber))) {
+    if (manifest === null) damaged.push(number);
+  }
+  return damaged;
+}
+
+async function problemOfPack(store: Store, pack: Pack): Promise<string | null> {
+  const bytes = await store.getPack(pack.name, 0, pack.bytes);
+  return bytes === null ? "is missing" : bytes.length !== pack.bytes || crc32c(bytes) !== pack.crc ? "has a wrong checksum" : null;
+}

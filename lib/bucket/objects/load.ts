@@ -1,0 +1,68 @@
+/** Reads the catalog from the manifests of a bucket. */
+import { Catalog } from "../catalog/catalog.ts";
+import type { ManifestHeader } from "../catalog/types.ts";
+import { decodeManifest, forEachChange, type Manifest } from "./manifest.ts";
+import { readingAhead, type Store } from "./store.ts";
+
+const READS_MAX = 16;
+
+export interface Loaded {
+  /** The state before the first of `damaged`. */
+  readonly catalog: Catalog;
+  /** The latest manifest that can be read. It names the owner of the bucket. */
+  readonly latest: ManifestHeader | null;
+  /** The highest number that is in use, or 0. */
+  readonly lastNumber: number;
+  /** The first manifest whose changes are missing in `catalog`, or null. */
+  readonly damaged: number | null;
+  /** Whether the latest snapshot is damaged. */
+  readonly lacksSnapshot: boolean;
+}
+
+export const numbersFrom = (first: number, last: number): readonly number[] =>
+  Array.from({ length: Math.max(0, last - first + 1) }, (_, at) => first + at);
+
+const read = async (store: Store, number: number): Promise<Manifest | null> => decodeManifest(number, await store.getManifest(number));
+
+/** Yields each manifest, or null for one that is damaged or missing. */
+export const readManifests = (store: Store, numbers: readonly number[]) =>
+  readingAhead(numbers, READS_MAX, (number) => read(store, number));
+
+/** Returns the latest of these manifests that can be read. */
+export async function latestHeader(store: Store, numbers: readonly number[]): Promise<ManifestHeader | null> {
+  for (const number of numbers.toReversed()) {
+    const manifest = await read(store, number);
+    if (manifest !== null) return manifest.header;
+  }
+  return null;
+}
+
+/** @param upTo ignores later manifests. @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded} */
+export async function loadCatalog(store: Store, upTo?: number): Promise<Loaded> {
+  const numbers = (await store.listManifests()).filter((number) => number <= (upTo ?? Infinity));
+  const lastNumber = upTo ?? numbers.at(-1) ?? 0;
+  const latest = await latestHeader(store, numbers);
+  const catalog = new Catalog();
+  // A snapshot adds nothing to the manifests before it, so these can stand in for a damaged one.
+  const skipped = new Set<number>();
+  let first = latest?.snapshotNumber;
+  let snapshot: Manifest | null = null;
+  while (first !== undefined && (snapshot = await read(store, first)) === null) {
+    skipped.add(first);
+    first = (await latestHeader(store, numbers.filter((number) => number < first!)))?.snapshotNumber;
+  }
+  const loaded = (damaged: number | null) => ({ catalog, latest, lastNumber, damaged, lacksSnapshot: skipped.size > 0 });
+  if (snapshot === null) return loaded(lastNumber === 0 ? null : latest?.snapshotNumber ?? lastNumber);
+  await applyManifest(store, catalog, snapshot);
+  for await (const [number, manifest] of readManifests(store, numbersFrom(first! + 1, lastNumber))) {
+    if (skipped.has(number)) catalog.apply({ type: "snapshot", snapshot: { number, atMs: catalog.header!.atMs } });
+    else if (manifest === null) return loaded(number);
+    else await applyManifest(store, catalog, manifest);
+  }
+  return loaded(null);
+}
+
+async function applyManifest({ io }: Store, catalog: Catalog, manifest: Manifest): Promise<void> {
+  await forEachChange(io, manifest, (change) => catalog.apply(change));
+  catalog.seal(manifest.header);
+}

@@ -1,0 +1,124 @@
+/** The objects of a bucket: their keys, the time limits of requests, and the check of permissions. */
+import { type Deadline, type Io, listAll, type ObjectStore } from "../../io/mod.ts";
+import { BucketUnusable } from "../errors.ts";
+
+/** Time for a request without its bytes, and the lowest speed in bytes per millisecond at which they may be transferred. */
+const REQUEST_MS = 20_000;
+const SPEED_MIN = 256;
+/** A manifest has no known size before it is read. */
+const MANIFEST_BYTES = 32 * 1024 * 1024;
+const DELETES_MAX = 1_000;
+const NUMBER_DIGITS = 12;
+const PROBE = "probe";
+
+const digits = (number: number): string => String(number).padStart(NUMBER_DIGITS, "0");
+
+export const manifestKey = (number: number): string => `manifests/${digits(number)}`;
+export const packKey = (name: string): string => `packs/${name}`;
+/** Only the manifest with this number may add the pack. So a pack that this manifest lacks will never be used. */
+export const packName = (manifestNumber: number, random: string): string => `${digits(manifestNumber)}-${random}`;
+export const manifestOfPack = (name: string): number => Number(name.slice(0, NUMBER_DIGITS));
+
+/** All calls throw `IoFailed` or `DeadlineExceeded`. */
+export class Store {
+  readonly stats = { requests: 0, failedRequests: 0, uploadedBytes: 0 };
+  readonly #objects: ObjectStore;
+
+  constructor(readonly io: Io, objects: ObjectStore) {
+    this.#objects = objects;
+  }
+
+  get url(): string {
+    return this.#objects.url;
+  }
+
+  async putPack(name: string, bytes: Uint8Array): Promise<void> {
+    await this.#counted(this.#objects.put(packKey(name), bytes, this.#deadline(bytes.length)));
+    this.stats.uploadedBytes += bytes.length;
+  }
+
+  /** Returns null if the pack is missing, and fewer bytes if it is too short. */
+  getPack(name: string, position: number, bytes: number): Promise<Uint8Array | null> {
+    return this.#counted(this.#objects.get(packKey(name), this.#deadline(bytes), { position, bytes }));
+  }
+
+  /** Returns false if another manifest has this number. */
+  async createManifest(number: number, bytes: Uint8Array): Promise<boolean> {
+    const isCreated = await this.#counted(this.#objects.create(manifestKey(number), bytes, this.#deadline(bytes.length)));
+    this.stats.uploadedBytes += bytes.length;
+    if (isCreated) return true;
+    const found = await this.getManifest(number);
+    return found?.length === bytes.length && found.every((byte, at) => byte === bytes[at]);
+  }
+
+  getManifest(number: number): Promise<Uint8Array | null> {
+    return this.#counted(this.#objects.get(manifestKey(number), this.#deadline(MANIFEST_BYTES)));
+  }
+
+  /** Returns the numbers in ascending order. */
+  async listManifests(): Promise<readonly number[]> {
+    return [...(await this.#list("manifests/", /^\d{12}$/)).keys()].map(Number);
+  }
+
+  /** Returns the size of each pack. */
+  listPacks(): Promise<ReadonlyMap<string, number>> {
+    return this.#list("packs/", /^\d{12}-[0-9a-f]+$/);
+  }
+
+  async delete(keys: readonly string[]): Promise<void> {
+    for (let at = 0; at < keys.length; at += DELETES_MAX) {
+      await this.#counted(this.#objects.delete(keys.slice(at, at + DELETES_MAX), this.#deadline(0)));
+    }
+  }
+
+  /** Tries each kind of change. Several nodes may do so at once. @throws {BucketUnusable} if the store ignores conditions. */
+  async probe(): Promise<void> {
+    const bytes = new TextEncoder().encode("Barnabas uses this object to check its permissions.\n");
+    await this.#counted(this.#objects.put(PROBE, bytes, this.#deadline(0)));
+    await this.#counted(this.#objects.get(PROBE, this.#deadline(0)));
+    await this.delete([`${PROBE}.deleted`]);
+    if (!await this.#counted(this.#objects.create(PROBE, bytes, this.#deadline(0)))) return;
+    throw new BucketUnusable(
+      `Cannot use "${this.url}": its server ignores conditional writes (If-None-Match), so two clusters could overwrite each other's copies. ` +
+        "Upgrade the server, or use another one",
+    );
+  }
+
+  /** Leaves out objects with other names, because they belong to other programs. */
+  async #list(prefix: string, form: RegExp): Promise<ReadonlyMap<string, number>> {
+    let pages = 0;
+    const nextPage = () => (pages++, this.#deadline(0));
+    const objects = await this.#counted(listAll(this.#objects, prefix, nextPage));
+    this.stats.requests += pages - 1;
+    return new Map(objects.map(({ key, bytes }) => [key.slice(prefix.length), bytes] as const).filter(([name]) => form.test(name)));
+  }
+
+  #deadline(bytes: number): Deadline {
+    return this.io.deadlines.in("bucket.request", REQUEST_MS + bytes / SPEED_MIN);
+  }
+
+  async #counted<T>(request: Promise<T>): Promise<T> {
+    this.stats.requests++;
+    try {
+      return await request;
+    } catch (error) {
+      this.stats.failedRequests++;
+      throw error;
+    }
+  }
+}
+
+/** Yields the results in order, while up to `aheadMax` calls run. A failure is thrown when its turn comes. */
+export async function* readingAhead<Item, Result>(
+  items: readonly Item[],
+  aheadMax: number,
+  read: (item: Item) => Promise<Result>,
+): AsyncIterable<readonly [Item, Result]> {
+  const running: Promise<PromiseSettledResult<Result>[]>[] = [];
+  for (let at = 0; at < items.length; at++) {
+    while (running.length < Math.min(aheadMax, items.length - at)) running.push(Promise.allSettled([read(items[at + running.length]!)]));
+    const settled = (await running.shift()!)[0]!;
+    if (settled.status === "rejected") throw settled.reason;
+    yield [items[at]!, settled.value];
+  }
+}

@@ -1,0 +1,133 @@
+/** Downloads chunks, and appends them to the logs that this node leads. Followers copy them like any other records. */
+import type { Deadline } from "../../io/mod.ts";
+import { baseOffsetOf, type KafkaErrorName, OFFSETS_TOPIC } from "../../protocol/mod.ts";
+import type { Partition } from "../../replication/types.ts";
+import { type Context, log, PACKS_IN_MEMORY } from "../context.ts";
+import { BucketUnusable, problemOf, SKIP_ADVICE, StepFailed } from "../errors.ts";
+import type { FillFailure, FillPiece, RequestOf } from "../messages.ts";
+import { decodeChunk } from "../objects/chunk.ts";
+import { packKey, readingAhead } from "../objects/store.ts";
+import { appendsOf, type ChunkContent, restoredBatches } from "./batches.ts";
+import { RestoredEnds } from "./group_offsets.ts";
+
+const COMMIT_MS = 30_000;
+/** Size of the appends after which the filler waits for their commit. */
+const UNCOMMITTED_BYTES_MAX = 4 * 1024 * 1024;
+const NOTHING: ChunkContent = { batches: new Uint8Array(0), trailer: { aborted: [] } };
+
+/** Returns one failure for each topic that has any. The caller learns the progress from the ends of the logs. */
+export async function fill(
+  context: Context,
+  { steps, topicEnds, skipsDamaged, budgetMs }: RequestOf<"fill">,
+): Promise<readonly FillFailure[]> {
+  const { io } = context.services;
+  const endsAt = io.clock.mono() + budgetMs;
+  const filler = new Filler(context, topicEnds && new RestoredEnds(topicEnds));
+  const failures = new Map<string, FillFailure>();
+  for await (const [pieces, contentOf] of readingAhead(steps, PACKS_IN_MEMORY, (pieces) => download(context, pieces))) {
+    for (const piece of pieces) {
+      try {
+        await filler.add(piece, () => contentOf(piece) ?? skip(context, piece, skipsDamaged));
+      } catch (error) {
+        const failure = { topicId: piece.topicId, problem: problemOf(io, error), isDamage: error instanceof BucketUnusable };
+        if (!failures.has(piece.topicId) || failure.isDamage && !failures.get(piece.topicId)!.isDamage) {
+          failures.set(piece.topicId, failure);
+        }
+      }
+    }
+    if (context.isClosed || io.clock.mono() >= endsAt) break;
+  }
+  await filler.commit();
+  return [...failures.values()];
+}
+
+/** Reads the chunks of one pack with one request. The function that it returns gives null for a damaged chunk. */
+async function download({ store }: Context, pieces: readonly FillPiece[]): Promise<(piece: FillPiece) => ChunkContent | null> {
+  const chunks = pieces.flatMap(({ chunk }) => chunk ?? []);
+  if (chunks.length === 0) return () => NOTHING;
+  const first = chunks.reduce((min, { position }) => Math.min(min, position), Infinity);
+  const end = chunks.reduce((max, { position, bytes }) => Math.max(max, position + bytes), 0);
+  const span = await store.getPack(chunks[0]!.pack, first, end - first);
+  return ({ chunk }) => span && decodeChunk(chunk!, span.subarray(chunk!.position - first, chunk!.position - first + chunk!.bytes));
+}
+
+function skip({ services }: Context, { topicId, partition, chunk }: FillPiece, skipsDamaged: boolean): ChunkContent {
+  const { pack, baseOffset, endOffset } = chunk!;
+  const name = `${services.controller.image.topicById(topicId)?.name}-${partition}`;
+  const damage = `Cannot restore the offsets ${baseOffset} to ${endOffset - 1} of "${name}": "${packKey(pack)}" is damaged or missing`;
+  if (!skipsDamaged) throw new BucketUnusable(`${damage}. ${SKIP_ADVICE}`);
+  log("error", "The restore leaves out records", { damage });
+  return NOTHING;
+}
+
+class Filler {
+  readonly #context: Context;
+  readonly #ends: RestoredEnds | null;
+  readonly #uncommitted = new Set<Partition>();
+  #uncommittedBytes = 0;
+
+  constructor(context: Context, ends: RestoredEnds | null) {
+    this.#context = context;
+    this.#ends = ends;
+  }
+
+  /** Can be repeated, because it appends only what the log lacks. @throws {StepFailed} @throws {BucketUnusable} */
+  async add(piece: FillPiece, content: () => ChunkContent): Promise<void> {
+    const { chunk, endOffset, startOffset } = piece;
+    const partition = this.#partitionOf(piece, piece.after);
+    const { logEndOffset: logEnd } = partition;
+    if (logEnd < endOffset) {
+      const target = { logEnd, leaderEpoch: Math.max(0, partition.epochAt(logEnd - 1)), baseOffset: chunk?.baseOffset ?? 0, endOffset };
+      const batches = restoredBatches(content(), target);
+      for (const records of appendsOf(partition.topic === OFFSETS_TOPIC ? this.#ends?.limit(batches) ?? batches : batches)) {
+        await this.#append(piece, records);
+      }
+    }
+    if (startOffset <= partition.logStartOffset) return;
+    await this.commit();
+    if (this.#partitionOf(piece, endOffset).highWatermark < startOffset) {
+      throw new StepFailed("Its replicas have not confirmed the records");
+    }
+    await partition.advanceLogStart(startOffset, this.#deadline());
+  }
+
+  /** Waits until the appended records are committed, or cannot be. */
+  async commit(): Promise<void> {
+    const partitions = [...this.#uncommitted].filter(({ isLeader }) => isLeader);
+    const deadline = this.#deadline();
+    this.#uncommitted.clear();
+    this.#uncommittedBytes = 0;
+    await Promise.all(
+      partitions.map((partition) =>
+        new Promise<KafkaErrorName | null>((resolve) =>
+          partition.whenAcknowledged(partition.logEndOffset - 1, -1, deadline, { acknowledged: (_tag, error) => resolve(error) }, 0)
+        )
+      ),
+    );
+  }
+
+  async #append(piece: FillPiece, records: Uint8Array): Promise<void> {
+    const attempt = () => {
+      const partition = this.#partitionOf(piece, baseOffsetOf(records));
+      if (partition.logEndOffset !== baseOffsetOf(records)) throw new StepFailed("Its log has changed meanwhile");
+      this.#uncommitted.add(partition);
+      return partition.appendRestored(records);
+    };
+    if (this.#uncommittedBytes >= UNCOMMITTED_BYTES_MAX) await this.commit();
+    // The commit queue may be full of the previous appends.
+    const result = attempt();
+    const last = result.ok ? result : await this.commit().then(attempt);
+    if (!last.ok) throw new StepFailed(last.message ?? last.error);
+    this.#uncommittedBytes += records.length;
+  }
+
+  #partitionOf({ topicId, partition: index }: FillPiece, logEndMin: number): Partition {
+    const partition = this.#context.isClosed ? null : this.#context.services.partitions.byId(topicId, index);
+    if (partition?.isLeader && partition.settings.isFilling && partition.logEndOffset >= logEndMin) return partition;
+    throw new StepFailed(`Partition ${index} has another leader, or lacks earlier records`);
+  }
+
+  #deadline(): Deadline {
+    return this.#context.services.io.deadlines.in("bucket.fill", COMMIT_MS);
+  }
+}

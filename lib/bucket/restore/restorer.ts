@@ -1,0 +1,246 @@
+/**
+ * Drives restores while this node is the controller: of the whole cluster, and of single topics. The metadata and the ends of the logs are
+ * the only state, so the next controller continues where this one has stopped.
+ */
+import { OFFSETS_TOPIC, type Uuid } from "../../protocol/mod.ts";
+import { type BucketImage, movesForReplicationFactor, targetReplicas, type TopicImage } from "../../state/mod.ts";
+import { type Catalog, Draft, indexAt } from "../catalog/catalog.ts";
+import { sizeOf } from "../catalog/contents.ts";
+import { keyOf } from "../catalog/types.ts";
+import { activeBrokers, type Context, FINISH_MS, isController, log, STEP_MS, valueOf } from "../context.ts";
+import { BucketUnusable, problemOf, StepFailed } from "../errors.ts";
+import { type LedLog, surveyLogs } from "../logs.ts";
+import { Loop } from "../loop.ts";
+import type { TopicEnds } from "../messages.ts";
+import { ManifestLog } from "../objects/manifest_log.ts";
+import { restoreMetadata } from "./metadata.ts";
+import { fillSteps, isFilled, sourceEnd } from "./plan.ts";
+import { intactCatalog, type PartitionSource, sourceOf } from "./source.ts";
+
+/** The pause after a step without progress doubles from the first value to the second. */
+const RETRY_MS = { min: 20, max: 10_000 };
+const FILL_MS = 5_000;
+/** How long a restore waits for the other brokers of a new cluster, so that they get their share of the partitions. */
+const BROKERS_MS = 30_000;
+const PROGRESS_MS = 10_000;
+const NO_RECORDS: PartitionSource = { startOffset: 0, chunks: [] };
+
+interface Progress {
+  source: readonly PartitionSource[] | null;
+  bytesLeft: number | null;
+  problem: string | null;
+}
+
+export class Restorer {
+  readonly loop: Loop;
+  /** Called if the restore of the whole cluster cannot continue. */
+  onFailure: (error: BucketUnusable) => void = () => {};
+  readonly #context: Context;
+  readonly #progress = new Map<Uuid, Progress>();
+  readonly #catalogs = new Map<number, Catalog>();
+  #hasMetadata = false;
+  #problem: string | null = null;
+  #pauseMs = RETRY_MS.min;
+  /** The sum of the ends of the logs that are being filled. */
+  #filled = 0;
+  #waitsForBrokersUntil: number | null = null;
+  #loggedAt = -Infinity;
+
+  constructor(context: Context) {
+    this.#context = context;
+    this.loop = new Loop(context.services.io, () => this.#step());
+  }
+
+  progressOf(topicId: Uuid): Pick<Progress, "bytesLeft" | "problem"> {
+    const { bytesLeft = null, problem = null } = this.#progress.get(topicId) ?? {};
+    return { bytesLeft, problem: problem ?? this.#problem };
+  }
+
+  get #deadline() {
+    return this.#context.services.io.deadlines.in("bucket.metadata", STEP_MS);
+  }
+  get #filling(): readonly TopicImage[] {
+    return [...this.#context.services.controller.image.topics.values()].filter(({ restore }) => restore?.source);
+  }
+
+  async #step(): Promise<number> {
+    const { io, controller } = this.#context.services;
+    const filledBefore = this.#filled;
+    let isDone = !isController(this.#context);
+    try {
+      isDone ||= await this.#restore();
+      this.#problem = null;
+    } catch (error) {
+      this.#problem = problemOf(io, error);
+      if (error instanceof BucketUnusable && controller.image.bucket?.isRestoring) this.onFailure(error);
+    }
+    if (isDone) {
+      for (const cache of [this.#progress, this.#catalogs]) cache.clear();
+      this.#pauseMs = RETRY_MS.min;
+      return Infinity;
+    }
+    this.#logProgress();
+    this.#pauseMs = this.#filled === filledBefore ? Math.min(RETRY_MS.max, 2 * this.#pauseMs) : RETRY_MS.min;
+    return this.#pauseMs - RETRY_MS.min;
+  }
+
+  /** Returns whether nothing is left to do until the metadata changes. */
+  async #restore(): Promise<boolean> {
+    const { controller } = this.#context.services;
+    if (controller.image.bucket?.isRestoring && !this.#hasMetadata) await this.#restoreMetadata();
+    if (this.#filling.length > 0) await this.#fill(this.#filling);
+    await this.#addReplicas();
+    if (this.#filling.length > 0) return false;
+    const { bucket } = controller.image;
+    if (bucket?.isRestoring) await this.#change(bucket, { isRestoring: false });
+    return true;
+  }
+
+  async #change(expected: BucketImage, changes: Partial<BucketImage>): Promise<void> {
+    const { controller } = this.#context.services;
+    await controller.changeBucket({ kind: "changeBucket", expected, next: { ...expected, ...changes } }, this.#deadline);
+  }
+
+  async #restoreMetadata(): Promise<void> {
+    const { io, controller } = this.#context.services;
+    await controller.catchUp(this.#deadline);
+    const before = controller.image.bucket!;
+    if (before.isRestoring && before.restoredManifest === 0) await this.#change(before, { restoredManifest: await this.#claim(before) });
+    const { nodes, brokers, bucket } = controller.image;
+    if (!bucket!.isRestoring) return;
+    const missing = [...nodes.values()].filter(({ id, isBroker }) => isBroker && !brokers.has(id)).map(({ id }) => id);
+    this.#waitsForBrokersUntil ??= io.clock.mono() + BROKERS_MS;
+    if (brokers.size === 0 || missing.length > 0 && io.clock.mono() < this.#waitsForBrokersUntil) {
+      throw new StepFailed(`Waiting for ${missing.length === 0 ? "a broker" : `node ${missing.join(" and node ")}`}`);
+    }
+    await restoreMetadata(this.#context, await this.#catalogAt(bucket!.restoredManifest), bucket!.restoredManifest);
+    this.#hasMetadata = true;
+  }
+
+  /** Chooses the manifest to restore. Unless the cluster is only a copy, writes that manifest itself, which fences the old cluster. */
+  async #claim({ ownerId, isReadOnly }: BucketImage): Promise<number> {
+    const { services: { io, controller, settings }, store } = this.#context;
+    const loaded = await intactCatalog(store, settings.bucketRestoreSkipDamaged);
+    const { catalog } = loaded;
+    if (catalog.header === null) throw new BucketUnusable(`Cannot restore "${store.url}": it has no copy of a cluster any more`);
+    if (loaded.damaged !== null) log("error", "The restore leaves out all changes from a damaged manifest on", { number: loaded.damaged });
+    if (!isReadOnly) {
+      const manifests = new ManifestLog(store, loaded, { ownerId, clusterId: controller.image.clusterId });
+      await manifests.write(takeOver(new Draft(catalog, io.clock.wall())));
+    }
+    this.#catalogs.set(catalog.header.number, catalog);
+    return catalog.header.number;
+  }
+
+  async #catalogAt(manifestNumber: number): Promise<Catalog> {
+    const { services: { settings }, store } = this.#context;
+    const catalog = this.#catalogs.get(manifestNumber) ??
+      (await intactCatalog(store, settings.bucketRestoreSkipDamaged, manifestNumber)).catalog;
+    this.#catalogs.clear();
+    this.#catalogs.set(manifestNumber, catalog);
+    return catalog;
+  }
+
+  /** Returns null if the source cannot be read. That does not hold up other topics, unless the whole cluster is restored. */
+  async #sourceOf({ topicId, restore }: TopicImage): Promise<readonly PartitionSource[] | null> {
+    const { services: { io, controller }, store } = this.#context;
+    if (!this.#progress.has(topicId)) this.#progress.set(topicId, { source: null, bytesLeft: null, problem: null });
+    const [progress, source] = [this.#progress.get(topicId)!, restore!.source!];
+    try {
+      return progress.source ??= await sourceOf(store, await this.#catalogAt(source.manifestNumber), source);
+    } catch (error) {
+      if (controller.image.bucket?.isRestoring) throw error;
+      progress.problem = problemOf(io, error);
+      return null;
+    }
+  }
+
+  async #fill(topics: readonly TopicImage[]): Promise<void> {
+    const { controller, settings } = this.#context.services;
+    const sources = new Map<TopicImage, readonly PartitionSource[]>();
+    for (const topic of topics) {
+      const source = await this.#sourceOf(topic);
+      if (source !== null) sources.set(topic, source);
+    }
+    const logs = await surveyLogs(this.#context, topics.map(({ topicId }) => topicId));
+    this.#filled = [...logs.byKey.values()].reduce((sum, { endOffset, startOffset }) => sum + endOffset + startOffset, 0);
+    const open: { readonly log: LedLog; readonly source: PartitionSource }[] = [];
+    const filled: Uuid[] = [];
+    for (const [{ topicId, partitions }, all] of sources) {
+      const led = partitions.flatMap(({ partition }) => logs.byKey.get(keyOf({ topicId, partition })) ?? []);
+      const left = led.map((log) => ({ log, source: all[log.partition] ?? NO_RECORDS })).filter((one) => !isFilled(one));
+      const hasLeaders = led.length === partitions.length;
+      const bytesLeft = left.reduce((sum, { log, source: { chunks } }) => sum + sizeOf(chunks.slice(indexAt(chunks, log.endOffset))), 0);
+      Object.assign(this.#progress.get(topicId)!, {
+        bytesLeft,
+        problem: hasLeaders ? null : logs.problem ?? "A partition has no working leader",
+      });
+      if (hasLeaders && left.length === 0) filled.push(topicId);
+      for (const one of left) open.push(one);
+    }
+    if (filled.length > 0) await controller.changeBucket({ kind: "finishRestoreStep", step: "filled", topicIds: filled }, this.#deadline);
+
+    const { bucket, topics: byName } = controller.image;
+    const needsEnds = bucket?.isRestoring === true && byName.get(OFFSETS_TOPIC)?.restore?.source;
+    const topicEnds = needsEnds ? endsOf(await this.#catalogAt(bucket.restoredManifest)) : null;
+    const replies = await Promise.all(Array.from(Map.groupBy(open, ({ log }) => log.leader), ([leader, ofLeader]) => {
+      const request = { steps: fillSteps(ofLeader), topicEnds, skipsDamaged: settings.bucketRestoreSkipDamaged, budgetMs: FILL_MS };
+      return this.#context.call(leader, "fill", request, FILL_MS + FINISH_MS);
+    }));
+    for (const { topicId, problem, isDamage } of replies.flatMap(valueOf)) {
+      this.#progress.get(topicId)!.problem = problem;
+      if (isDamage && bucket?.isRestoring) throw new BucketUnusable(problem);
+    }
+  }
+
+  /** Gives restored topics their former number of replicas, as far as the cluster has brokers. */
+  async #addReplicas(): Promise<void> {
+    const { controller } = this.#context.services;
+    for (const { topicId } of [...controller.image.topics.values()].filter(({ restore }) => restore?.replicationFactor)) {
+      const { image } = controller;
+      const topic = image.topicById(topicId);
+      if (topic?.restore?.source !== null) continue;
+      const wanted = topic.restore.replicationFactor;
+      const possible = Math.min(wanted, activeBrokers(this.#context).filter((id) => !image.leaving.has(id)).length);
+      const lacking = new Set(topic.partitions.filter((one) => targetReplicas(one).length < possible).map(({ partition }) => partition));
+      if (lacking.size > 0) {
+        const moves = valueOf(movesForReplicationFactor(image, topic, possible)).filter(({ partition }) => lacking.has(partition));
+        for (const row of await controller.reassignPartitions(moves, this.#deadline)) valueOf(row);
+      }
+      if (possible < wanted) continue;
+      await controller.changeBucket({ kind: "finishRestoreStep", step: "replicated", topicIds: [topicId] }, this.#deadline);
+    }
+  }
+
+  #logProgress(): void {
+    const now = this.#context.services.io.clock.mono();
+    if (this.#loggedAt === -Infinity) this.#loggedAt = now;
+    if (now - this.#loggedAt < PROGRESS_MS) return;
+    this.#loggedAt = now;
+    const all = this.#filling.map(({ topicId }) => this.progressOf(topicId));
+    const problem = this.#problem ?? all.find(({ problem }) => problem !== null)?.problem;
+    const properties = { topicsLeft: all.length, bytesLeft: all.reduce((sum, { bytesLeft }) => sum + (bytesLeft ?? 0), 0) };
+    log(problem ? "warn" : "info", "Restoring from the bucket", { ...properties, ...problem && { problem } });
+  }
+}
+
+/** Returns the changes with which a restored cluster continues the copy. */
+function takeOver(draft: Draft): Draft {
+  const { topics, packs } = draft.catalog;
+  // Also a manifest without any other change must be written.
+  draft.add({ type: "entry", key: "", entry: null });
+  for (const [topicId, { metadata, partitions }] of topics) {
+    for (const [partition, { anchor, chunks }] of partitions.entries()) {
+      // The restored batches differ from the uploaded ones.
+      if (anchor !== null) draft.add({ type: "anchor", topicId, partition, anchor: null });
+      // The restore moves group offsets back. A second restore must not find the old ones, which would skip new records.
+      for (const { pack: name } of metadata.name === OFFSETS_TOPIC ? chunks : []) {
+        if (packs.get(name)!.wastefulSinceMs !== 0) draft.add({ type: "pack", pack: { ...packs.get(name)!, wastefulSinceMs: 0 } });
+      }
+    }
+  }
+  return draft;
+}
+
+const endsOf = ({ topics }: Catalog): TopicEnds =>
+  Array.from(topics.values(), ({ metadata: { name, topicId }, partitions }) => ({ name, topicId, ends: partitions.map(sourceEnd) }));

@@ -1,0 +1,142 @@
+/**
+ * Decides which offsets of a partition to upload, and which of the uploaded chunks to accept. Pure.
+ *
+ * Repairing a pack, merging small chunks, and removing deleted or compacted records are one operation: the leader uploads offsets again.
+ */
+import { invariant } from "../../io/mod.ts";
+import { type Catalog, type Draft, fits, overwrite } from "../catalog/catalog.ts";
+import { type Chunk, endOf, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";
+import type { LogState, OffsetRange, UploadResult } from "../messages.ts";
+
+export interface MergeRules {
+  /** Chunks from this size on are not merged. */
+  readonly smallChunkBytes: number;
+  /** Number of chunks that make a merge worth its cost. */
+  readonly mergeCount: number;
+}
+
+/** Applies what a leader reports about its log: deleted, compacted and lost records. */
+export function followLog(draft: Draft, log: LogState): void {
+  const { catalog } = draft;
+  if (log.highWatermark < endOf(catalog.copyOf(log)!)) restartCopy(draft, log);
+  moveStart(draft, log, log.startOffset);
+  if (log.cleanedTo === 0) return;
+  for (const { pack: name, baseOffset, cleanedTo } of catalog.copyOf(log)!.chunks) {
+    if (baseOffset >= log.cleanedTo) break;
+    const pack = catalog.packs.get(name)!;
+    if (cleanedTo >= log.cleanedTo || pack.wastefulSinceMs !== undefined) continue;
+    draft.noteDeletion(catalog.topics.get(log.topicId)!.metadata, "records");
+    draft.add({ type: "pack", pack: { ...pack, wastefulSinceMs: draft.nowMs } });
+  }
+}
+
+/** The log has lost records. Older manifests keep them until an operator has confirmed the loss. */
+function restartCopy(draft: Draft, { topicId, partition }: PartitionKey): void {
+  const { metadata, partitions } = draft.catalog.topics.get(topicId)!;
+  const { chunks, history } = partitions[partition]!;
+  if (chunks.length > 0) draft.noteDeletion(metadata, "lost");
+  draft.add({ type: "reset", topicId, partition, startOffset: 0, history: history + 1 });
+}
+
+function moveStart(draft: Draft, { topicId, partition }: PartitionKey, startOffset: number): void {
+  const { metadata, partitions } = draft.catalog.topics.get(topicId)!;
+  const copy = partitions[partition]!;
+  if (startOffset <= copy.startOffset) return;
+  if (copy.chunks.length > 0) draft.noteDeletion(metadata, "records");
+  draft.add({ type: "start", topicId, partition, startOffset });
+}
+
+/** Returns the ranges that bring a copy up to the last stable offset. */
+export function newRanges(copy: PartitionCopy, log: LogState): readonly OffsetRange[] {
+  const from = endOf(copy);
+  if (log.stableOffset <= from) return [];
+  // The log may lack tombstones that were never uploaded. The bucket must then lose their keys in another way.
+  const outdated = log.purgeOffset > from ? copy.chunks.filter((chunk) => differsInCompaction(chunk, log)) : [];
+  return joined([...outdated.map(rangeOf), { from, end: log.stableOffset }]);
+}
+
+/** Returns the ranges to upload again. @param isDue returns whether a pack must be replaced. Null if none must. */
+export function oldRanges(
+  { chunks }: PartitionCopy,
+  log: LogState,
+  isDue: ((pack: string) => boolean) | null,
+  rules: MergeRules,
+): readonly OffsetRange[] {
+  const mergedFrom = firstToMerge(chunks, rules);
+  const wanted = isDue === null ? chunks.slice(mergedFrom) : chunks.filter(({ pack }, at) => at >= mergedFrom || isDue(pack));
+  if (wanted.length === 0 || log.cleanedTo > chunks.at(-1)!.endOffset) return [];
+  const purgedTo = chunks.reduce((max, { purgeOffset }) => Math.max(max, purgeOffset), log.purgeOffset);
+  if (wanted[0]!.baseOffset >= purgedTo) return joined(wanted.map(rangeOf));
+  const chosen = new Set(wanted);
+  return joined(chunks.filter((chunk) => chosen.has(chunk) || differsInCompaction(chunk, log)).map(rangeOf));
+}
+
+/** Finds the small chunks at the end of which none has more than a quarter of their size. So each record is merged only a few times. */
+function firstToMerge(chunks: readonly Chunk[], { smallChunkBytes, mergeCount }: MergeRules): number {
+  let [first, total, largest] = [chunks.length, 0, 0];
+  for (let at = chunks.length - 1; at >= 0 && chunks[at]!.bytes < smallChunkBytes; at--) {
+    total += chunks[at]!.bytes;
+    largest = Math.max(largest, chunks[at]!.bytes);
+    if (chunks.length - at >= mergeCount && largest <= total / 4) first = at;
+  }
+  return first;
+}
+
+const rangeOf = ({ baseOffset, endOffset }: Chunk): OffsetRange => ({ from: baseOffset, end: endOffset });
+
+function joined(ranges: readonly OffsetRange[]): readonly OffsetRange[] {
+  const all: OffsetRange[] = [];
+  for (const range of ranges) all.push(all.at(-1)?.end === range.from ? { from: all.pop()!.from, end: range.end } : range);
+  return all;
+}
+
+/** Returns the offset below which a chunk may lack tombstones, or 0. */
+const purgedIn = ({ baseOffset, endOffset, purgeOffset }: Chunk): number => purgeOffset > baseOffset ? Math.min(endOffset, purgeOffset) : 0;
+
+/** Returns whether one of the two may have records whose tombstones the other lacks. */
+function differsInCompaction(chunk: Chunk, log: LogState): boolean {
+  return chunk.baseOffset < log.purgeOffset && chunk.cleanedTo < log.purgeOffset || purgedIn(chunk) > log.cleanedTo;
+}
+
+/** Returns false if a deleted key could return, because a chunk has a record whose tombstone is missing in a later one. */
+function keepsDeletions(chunks: readonly Chunk[]): boolean {
+  let cleanedTo = Infinity;
+  return chunks.every((chunk) => purgedIn(chunk) <= (cleanedTo = Math.min(cleanedTo, chunk.cleanedTo)));
+}
+
+/**
+ * Adds as many of the uploaded chunks as keep the copy correct. Their packs must be in the catalog.
+ * @param mayLackKeys accepts chunks in which compaction has removed a record, although the copy lacks the newer record of that key.
+ */
+export function accept(draft: Draft, result: UploadResult, mayLackKeys: boolean): void {
+  const { topicId, partition } = result;
+  if (result.continuesCopy === false) return restartCopy(draft, result);
+  moveStart(draft, result, result.startOffset);
+  const copy = draft.catalog.copyOf(result)!;
+  const uploaded = result.chunks.filter(({ chunk }) => chunk.endOffset > copy.startOffset);
+  for (const { chunk, anchor } of uploaded.slice(0, acceptedCount(copy, uploaded.map(({ chunk }) => chunk), mayLackKeys))) {
+    const isAtEnd = chunk.endOffset >= endOf(copy);
+    draft.add({ type: "chunk", topicId, partition, chunk });
+    if (isAtEnd) draft.add({ type: "anchor", topicId, partition, anchor });
+  }
+}
+
+function acceptedCount(copy: PartitionCopy, uploaded: readonly Chunk[], mayLackKeys: boolean): number {
+  const isCompacted = uploaded.some(({ cleanedTo }) => cleanedTo > 0) || copy.chunks.some(({ purgeOffset }) => purgeOffset > 0);
+  if (!isCompacted) return uploaded.length;
+  const trial = { ...copy, chunks: [...copy.chunks] };
+  let count = 0;
+  for (const [at, chunk] of uploaded.entries()) {
+    invariant(fits(trial, chunk), "a leader uploads the ranges that it was asked for");
+    overwrite(trial.chunks, chunk.baseOffset, chunk.endOffset, chunk);
+    if (keepsDeletions(trial.chunks) && (mayLackKeys || chunk.cleanedTo <= endOf(trial))) count = at + 1;
+  }
+  return count;
+}
+
+/** Returns the packs that are damaged, or have been wasteful for `delayMs`. */
+export function duePacks({ packs }: Catalog, nowMs: number, delayMs: number): ReadonlySet<string> {
+  const inUse = [...packs.values()].filter(({ retiredIn }) => retiredIn === undefined);
+  const due = inUse.filter(({ isDamaged, wastefulSinceMs = Infinity }) => isDamaged || wastefulSinceMs + delayMs <= nowMs);
+  return new Set(due.map(({ name }) => name));
+}

@@ -1,0 +1,169 @@
+/**
+ * One round of uploads, on the controller: it learns the ends of all logs, lets their leaders upload, and drafts the next manifest.
+ *
+ * The ends are read in an order that makes a restore safe: first the group offsets, then the records, and then the schemas. So a restored
+ * application repeats work rather than skips it, and each record finds its schema.
+ */
+import { cleanupDefaults } from "../../config/mod.ts";
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import type { Draft } from "../catalog/catalog.ts";
+import { updateEntries, updateTopics } from "../catalog/metadata.ts";
+import { endOf, hasRecords, keyOf, type PartitionKey } from "../catalog/types.ts";
+import { type Context, FINISH_MS } from "../context.ts";
+import { type LedLog, type Logs, surveyLogs } from "../logs.ts";
+import type { OffsetRange } from "../messages.ts";
+import { accept, duePacks, followLog, newRanges, oldRanges } from "./plan.ts";
+
+/** The parts of the interval for open transactions, and for uploading offsets again. New records may take all of it. */
+const TRANSACTION_SHARE = 1 / 6;
+const REWRITE_SHARE = 1 / 3;
+/** Number of rounds for which group offsets wait for a partition that is not copied. */
+const HELD_ROUNDS_MAX = 2;
+
+/** What a controller remembers from round to round. It belongs to one loaded catalog. */
+export class RoundMemory {
+  /** The leader epoch in which each log was last compared with its copy, by `keyOf`. */
+  readonly comparedIn = new Map<string, number>();
+  /** Index of the metadata entry up to which the catalog has the users, ACLs, quotas and settings. */
+  metadataIndex = -1;
+  incompleteRounds = 0;
+  hadBacklog = false;
+}
+
+export interface RoundOptions {
+  readonly manifestNumber: number;
+  readonly intervalMs: number;
+  /** How long a wasteful pack stays in use. */
+  readonly cleanupDelayMs: number;
+}
+
+interface Work {
+  readonly log: LedLog;
+  readonly ranges: readonly OffsetRange[];
+}
+
+export class Round {
+  /** Why a part of the cluster is not copied, or null. */
+  problem: string | null = null;
+  /** Whether the next round should begin at once. */
+  hasBacklog = false;
+  readonly #context: Context;
+  readonly #draft: Draft;
+  readonly #memory: RoundMemory;
+  readonly #options: RoundOptions;
+
+  constructor(context: Context, draft: Draft, memory: RoundMemory, options: RoundOptions) {
+    this.#context = context;
+    this.#draft = draft;
+    this.#memory = memory;
+    this.#options = options;
+  }
+
+  /** Returns whether the draft has everything that the cluster had before this call. */
+  async run(): Promise<boolean> {
+    const { intervalMs } = this.#options;
+    const memory = this.#memory;
+    const { offsets, records, isComplete: areAllLed } = await this.#survey();
+    const fresh = records.map((log) => ({ log, ranges: newRanges(this.#copyOf(log), log) }));
+    await this.#upload(this.#fairOrder(fresh), intervalMs, true);
+    const hasAllRecords = areAllLed && records.every((log) => this.#isCopied(log));
+    memory.incompleteRounds = hasAllRecords ? 0 : memory.incompleteRounds + 1;
+    memory.hadBacklog = this.hasBacklog;
+    if (this.hasBacklog) this.problem ??= "The bucket takes records more slowly than they arrive, or is still catching up";
+    if (this.hasBacklog || !hasAllRecords && memory.incompleteRounds <= HELD_ROUNDS_MAX) return false;
+
+    const newOffsets = offsets.map((log) => ({ log, ranges: newRanges(this.#copyOf(log), log) }));
+    await this.#upload(newOffsets, intervalMs, true);
+    await this.#upload(this.#rewrites([...offsets, ...records]), intervalMs * REWRITE_SHARE, false);
+    return hasAllRecords && offsets.every((log) => this.#isCopied(log));
+  }
+
+  async #survey() {
+    const [context, draft] = [this.#context, this.#draft];
+    const { controller, nodeSettings } = context.services;
+    const surveyOf = (name: string): Promise<Logs> => {
+      const topic = controller.image.topics.get(name);
+      return topic === undefined ? Promise.resolve({ byKey: new Map(), problem: null }) : surveyLogs(context, [topic.topicId]);
+    };
+    const offsets = await surveyOf(OFFSETS_TOPIC);
+    // A transaction that has committed offsets may lie behind an open one in the partitions of its results.
+    const hasNewOffsets = [...offsets.byKey.values()].some((log) => !this.#isCopied(log));
+    const records = await surveyLogs(context, null, hasNewOffsets ? Math.round(this.#options.intervalMs * TRANSACTION_SHARE) : 0);
+    const schemas = await surveyOf(SCHEMAS_TOPIC);
+
+    const { image } = controller;
+    if (image.index !== this.#memory.metadataIndex) {
+      updateTopics(draft, image);
+      updateEntries(draft, image, cleanupDefaults(nodeSettings));
+      this.#memory.metadataIndex = image.index;
+    }
+    const found = { offsets: [] as LedLog[], records: [] as LedLog[], isComplete: true };
+    for (const { metadata } of draft.catalog.topics.values()) {
+      const { name, topicId, partitionCount } = metadata;
+      const logs = name === OFFSETS_TOPIC ? offsets : name === SCHEMAS_TOPIC ? schemas : records;
+      for (let partition = 0; partition < partitionCount && hasRecords(metadata); partition++) {
+        const log = logs.byKey.get(keyOf({ topicId, partition }));
+        if (log === undefined) {
+          found.isComplete = false;
+          this.problem ??= logs.problem ?? `Cannot copy "${name}-${partition}": it has no working leader. "barnabas doctor" shows why`;
+          continue;
+        }
+        followLog(draft, log);
+        (logs === offsets ? found.offsets : found.records).push(log);
+      }
+    }
+    return found;
+  }
+
+  #copyOf(key: PartitionKey) {
+    return this.#draft.catalog.copyOf(key)!;
+  }
+
+  #isCopied(log: LedLog): boolean {
+    const copy = this.#draft.catalog.copyOf(log);
+    return (copy === undefined ? 0 : endOf(copy)) >= log.stableOffset && this.#isCompared(log);
+  }
+
+  #isCompared(log: LedLog): boolean {
+    return !this.#draft.catalog.copyOf(log)?.anchor || this.#memory.comparedIn.get(keyOf(log)) === log.leaderEpoch;
+  }
+
+  /** Small chunks come first, so that they share few packs with large ones. During a backlog, each partition is sometimes the first. */
+  #fairOrder(all: readonly Work[]): readonly Work[] {
+    const countOf = ({ ranges }: Work) => ranges.reduce((sum, { from, end }) => sum + end - from, 0);
+    const sorted = all.toSorted((a, b) => countOf(a) - countOf(b));
+    const first = this.#memory.hadBacklog ? Math.floor(this.#context.services.io.random("bucket").float() * sorted.length) : 0;
+    return [...sorted.slice(first), ...sorted.slice(0, first)];
+  }
+
+  #rewrites(logs: readonly LedLog[]): readonly Work[] {
+    const { catalog, nowMs } = this.#draft;
+    const due = duePacks(catalog, nowMs, this.#options.cleanupDelayMs);
+    const isDue = due.size === 0 ? null : (pack: string) => due.has(pack);
+    const all = logs.map((log) => ({ log, ranges: oldRanges(this.#copyOf(log), log, isDue, this.#context.limits) }));
+    return all.filter(({ ranges }) => ranges.length > 0);
+  }
+
+  async #upload(all: readonly Work[], budgetMs: number, mayLackKeys: boolean): Promise<void> {
+    const [draft, { manifestNumber }] = [this.#draft, this.#options];
+    const needed = all.filter(({ log, ranges }) => ranges.length > 0 || !this.#isCompared(log));
+    await Promise.all(Array.from(Map.groupBy(needed, ({ log }) => log.leader), async ([leader, work]) => {
+      const jobs = work.map(({ log: { topicId, partition, leaderEpoch }, ranges }) => {
+        return { topicId, partition, leaderEpoch, ranges, anchor: this.#copyOf({ topicId, partition }).anchor };
+      });
+      const row = await this.#context.call(leader, "upload", { manifestNumber, jobs, budgetMs }, budgetMs + FINISH_MS);
+      if (!row.ok) return void (this.problem ??= row.message);
+      const { packs, results, hasBacklog, problem } = row.value;
+      if (problem !== null) this.problem ??= `Node ${leader}: ${problem}`;
+      const countBefore = draft.changes.length + packs.length;
+      for (const pack of packs) draft.add({ type: "pack", pack });
+      for (const [at, result] of results.entries()) {
+        accept(draft, result, mayLackKeys);
+        if (result.continuesCopy !== null) this.#memory.comparedIn.set(keyOf(result), jobs[at]!.leaderEpoch);
+        const { name } = draft.catalog.topics.get(result.topicId)!.metadata;
+        if (result.problem !== null) this.problem ??= `Cannot copy "${name}-${result.partition}": ${result.problem}`;
+      }
+      this.hasBacklog ||= hasBacklog && draft.changes.length > countBefore;
+    }));
+  }
+}

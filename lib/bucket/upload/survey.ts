@@ -1,0 +1,37 @@
+/** Reports the state of the logs that this node leads. */
+import type { Services } from "../../broker/mod.ts";
+import type { Partition } from "../../replication/types.ts";
+import type { LogState, RequestOf } from "../messages.ts";
+
+const isReady = (partition: Partition): boolean => partition.isLeader && partition.isHighWatermarkCurrent && !partition.isDamaged;
+
+export async function survey({ io, partitions }: Services, { topicIds, waitMs }: RequestOf<"survey">): Promise<readonly LogState[]> {
+  const wanted = topicIds && new Set(topicIds);
+  const led = [...partitions.all()].filter((partition) => (wanted?.has(partition.topicId) ?? true) && isReady(partition));
+  const open = waitMs === 0 ? [] : led.filter(({ lastStableOffset, highWatermark }) => lastStableOffset < highWatermark);
+  if (open.length > 0) {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const waiting = new Set(open);
+    const watches = open.map((partition) => {
+      const { highWatermark } = partition;
+      return partition.subscribe(() => {
+        if (partition.lastStableOffset >= highWatermark || !partition.isLeader) waiting.delete(partition);
+        if (waiting.size === 0) resolve();
+      });
+    });
+    const timer = io.deadlines.wake(io.deadlines.in("bucket.transactions", waitMs), resolve);
+    await promise;
+    for (const watch of [timer, ...watches]) watch.cancel();
+  }
+  return led.filter(isReady).map((partition) => ({
+    topicId: partition.topicId,
+    partition: partition.partition,
+    leaderEpoch: partition.leaderEpoch,
+    startOffset: partition.logStartOffset,
+    stableOffset: partition.lastStableOffset,
+    highWatermark: partition.highWatermark,
+    endOffset: partition.logEndOffset,
+    cleanedTo: partition.cleanedTo,
+    purgeOffset: partition.purgeOffset,
+  }));
+}

@@ -1,0 +1,215 @@
+/** Keeps the bucket up to date while this node is the controller. It is the only writer of manifests, and the only one that deletes objects. */
+import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
+import { refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
+import { type Catalog, Draft } from "../catalog/catalog.ts";
+import { type Context, isController, log, STEP_MS, undoMs } from "../context.ts";
+import { problemOf, StepFailed } from "../errors.ts";
+import { Loop } from "../loop.ts";
+import type { Report } from "../messages.ts";
+import type { Damage } from "../objects/inspect.ts";
+import { loadCatalog } from "../objects/load.ts";
+import { ManifestLog } from "../objects/manifest_log.ts";
+import { packKey } from "../objects/store.ts";
+import { Round, RoundMemory } from "./round.ts";
+import { findUnused } from "./sweep.ts";
+
+/**
+ * The part of `bucket.undo.ms` for which each of three steps may wait: the replacement of a wasteful pack, the next snapshot, and the
+ * deletion of expired objects.
+ */
+const CLEANUP_SHARE = 1 / 16;
+/** The first pause after a round that has left something out. It doubles up to the interval. */
+const RETRY_MS = 1_000;
+
+export const newOwnerId = ({ services: { io } }: Context): Uuid => uuidFromBytes(io.random("bucket").bytes(16));
+
+/** The state of one term as the controller. */
+interface Session {
+  readonly manifests: ManifestLog;
+  readonly term: number;
+  memory: RoundMemory;
+  /** Monotonic time. */
+  sweepsAt: number;
+  /** Why the last sweep has failed, or null. */
+  sweepProblem: string | null;
+}
+
+export class Writer {
+  readonly loop: Loop;
+  readonly #context: Context;
+  readonly #onReport: (report: Report) => void;
+  #session: Session | null = null;
+  /** Monotonic time at which the last complete round began. */
+  #completeAt: number | null = null;
+  #fencedProblem: string | null = null;
+  #failures = 0;
+  readonly #damagedPacks = new Set<string>();
+  #hasDamagedManifests = false;
+  /** The topics whose loss an operator has confirmed, each with the manifest before that loss. */
+  readonly #confirmed = new Map<Uuid, number>();
+
+  constructor(context: Context, onReport: (report: Report) => void) {
+    this.#context = context;
+    this.#onReport = onReport;
+    this.loop = new Loop(context.services.io, () => this.#step());
+  }
+
+  /** Null while it is not loaded. During a round, it has changes after the manifest `lastNumber`. */
+  get manifests(): Pick<ManifestLog, "catalog" | "lastNumber"> | null {
+    return this.#session?.manifests ?? null;
+  }
+
+  /** Uploads damaged objects again, beginning with the next round. */
+  repair({ packs, hasManifests }: Damage): void {
+    for (const name of packs) this.#damagedPacks.add(name);
+    this.#hasDamagedManifests ||= hasManifests;
+  }
+
+  /** Lets lost records expire, beginning with the next round. */
+  confirmLoss(topicId: Uuid, manifestNumber: number): void {
+    this.#confirmed.set(topicId, manifestNumber);
+  }
+
+  get #intervalMs(): number {
+    return this.#context.services.settings.bucketLagMs / 2;
+  }
+  get #cleanupDelayMs(): number {
+    return undoMs(this.#context) * CLEANUP_SHARE;
+  }
+
+  async #step(): Promise<number> {
+    const { services: { io, controller }, store } = this.#context;
+    const { bucket } = controller.image;
+    const mayWrite = isController(this.#context) && !bucket?.isRestoring && !(bucket?.isReadOnly && bucket.url === store.url);
+    if (!mayWrite || this.#session?.term !== controller.quorum().term) this.#session = null;
+    if (!mayWrite) return Infinity;
+    const startedAt = io.clock.mono();
+    let outcome: { readonly problem: string | null; readonly hasBacklog: boolean } = { problem: this.#fencedProblem, hasBacklog: false };
+    try {
+      if (this.#fencedProblem === null) outcome = await this.#copy(this.#session ??= await this.#open());
+    } catch (error) {
+      this.#session = null;
+      outcome = { problem: problemOf(io, error), hasBacklog: false };
+    }
+    if (this.#context.isClosed) return Infinity;
+    this.#report(outcome.problem ?? this.#session?.sweepProblem ?? null);
+    this.#failures = outcome.problem === null ? 0 : this.#failures + 1;
+    if (outcome.hasBacklog) return 0;
+    const regularMs = startedAt + this.#intervalMs - io.clock.mono();
+    return this.#failures === 0 ? regularMs : Math.min(this.#intervalMs, RETRY_MS * 2 ** (this.#failures - 1));
+  }
+
+  async #open(): Promise<Session> {
+    const { services: { io, controller }, store } = this.#context;
+    const { term } = controller.quorum();
+    const tooOld = refusalBelowLevel(controller.image, VERSION_LEVELS.bucket, "use the bucket");
+    if (tooOld !== null) throw new StepFailed(tooOld.message);
+    const loaded = await loadCatalog(store);
+    await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
+    const expected = controller.image.bucket;
+    const isKnown = expected?.url === store.url;
+    if (loaded.latest === null ? loaded.lastNumber > 0 && !isKnown : loaded.latest.ownerId !== expected?.ownerId) {
+      throw new StepFailed(
+        this.#fencedProblem = `"${store.url}" now belongs to another cluster (${loaded.latest?.clusterId ?? "unknown"}), so this one is ` +
+          "no longer copied. Stop this cluster, or restart its nodes with another --bucket",
+      );
+    }
+    if (!isKnown) {
+      const ownerId = expected?.ownerId ?? newOwnerId(this.#context);
+      const next = { url: store.url, ownerId, isReadOnly: false, isRestoring: false, restoredManifest: 0 };
+      await controller.changeBucket({ kind: "changeBucket", expected, next }, io.deadlines.in("bucket.metadata", STEP_MS));
+    }
+    const { bucket, clusterId } = controller.image;
+    if (bucket?.url !== store.url || bucket.isReadOnly || bucket.isRestoring) throw new StepFailed("The bucket of the cluster has changed");
+    if (loaded.damaged !== null) log("warn", "A manifest is damaged. All later changes are uploaded again", { number: loaded.damaged });
+    this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
+    const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId });
+    return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweepProblem: null };
+  }
+
+  async #copy(session: Session): Promise<Round> {
+    const { io, controller } = this.#context.services;
+    const { manifests, manifests: { catalog } } = session;
+    const startedAt = io.clock.mono();
+    // After this, the metadata is at least as new as in all earlier manifests.
+    await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
+    const draft = new Draft(catalog, io.clock.wall());
+    const [damaged, confirmed] = [[...this.#damagedPacks], [...this.#confirmed]];
+    markDamaged(draft, damaged);
+    for (const { kind, metadata: { topicId }, manifestNumber } of catalog.deletions) {
+      if (kind === "lost" && this.#confirmed.get(topicId) === manifestNumber) draft.add({ type: "lossConfirmed", topicId });
+    }
+    const options = { manifestNumber: manifests.lastNumber + 1, intervalMs: this.#intervalMs, cleanupDelayMs: this.#cleanupDelayMs };
+    const round = new Round(this.#context, draft, session.memory, options);
+    const isComplete = await round.run();
+    if (this.#expire(draft)) session.sweepsAt = startedAt;
+    if (this.#context.isClosed) throw new StepFailed("The node has stopped");
+    await manifests.write(draft);
+    if (isComplete) this.#completeAt = startedAt;
+    for (const name of damaged) this.#damagedPacks.delete(name);
+    for (const [topicId] of confirmed) this.#confirmed.delete(topicId);
+
+    if (io.clock.mono() >= session.sweepsAt) await this.#sweep(session);
+    if (this.#isSnapshotDue(catalog)) {
+      this.#hasDamagedManifests = false;
+      await manifests.writeSnapshot();
+    }
+    return round;
+  }
+
+  #isSnapshotDue({ header, snapshots }: Catalog): boolean {
+    const { number, atMs } = snapshots.at(-1)!;
+    const deltaCount = header!.number - number;
+    const isOld = Math.abs(this.#context.services.io.clock.wall() - atMs) >= this.#cleanupDelayMs;
+    return this.#hasDamagedManifests || deltaCount >= this.#context.limits.deltasMax || deltaCount > 0 && isOld;
+  }
+
+  /** Gives up the manifests that are older than `bucket.undo.ms`. Returns whether there are any. */
+  #expire(draft: Draft): boolean {
+    const { snapshots, deletions } = draft.catalog;
+    const firstKept = snapshots.findLastIndex(({ atMs }) => atMs + undoMs(this.#context) <= draft.nowMs);
+    if (firstKept <= 0 || deletions.some(({ kind }) => kind === "lost")) return false;
+    if ([...this.#context.services.controller.image.topics.values()].some(({ restore }) => restore?.source)) return false;
+    draft.add({ type: "expired", snapshotNumber: snapshots[firstKept]!.number });
+    return true;
+  }
+
+  /** A failure only postpones the deletions. @throws {StepFailed} if there is another writer. */
+  async #sweep(session: Session): Promise<void> {
+    const { services: { io }, store } = this.#context;
+    try {
+      const swept = await findUnused(store, session.manifests);
+      if (swept === null) throw new StepFailed("Another node or cluster has written to the bucket");
+      this.repair(swept);
+      await store.delete(swept.unused);
+      Object.assign(session, { sweepsAt: io.clock.mono() + this.#cleanupDelayMs, sweepProblem: null, memory: new RoundMemory() });
+    } catch (error) {
+      if (error instanceof StepFailed) throw error;
+      session.sweepProblem = `Expired objects are not deleted: ${problemOf(io, error)}`;
+    }
+  }
+
+  #report(problem: string | null): void {
+    const catalog = this.#session?.manifests.catalog;
+    const isLeft = (name: string) => catalog!.packs.get(name)!.isDamaged && catalog!.packs.get(name)!.retiredIn === undefined;
+    this.#onReport({
+      isFenced: this.#fencedProblem !== null,
+      ageMs: this.#completeAt === null ? null : this.#context.services.io.clock.mono() - this.#completeAt,
+      problem,
+      counts: catalog === undefined ? null : {
+        damagedObjectCount: [...catalog.packs.keys()].filter(isLeft).length,
+        lostTopicCount: catalog.deletions.filter(({ kind }) => kind === "lost").length,
+      },
+    });
+  }
+}
+
+function markDamaged(draft: Draft, names: readonly string[]): void {
+  for (const name of names) {
+    const pack = draft.catalog.packs.get(name);
+    if (pack === undefined || pack.isDamaged) continue;
+    const event = pack.retiredIn === undefined ? "Its records are uploaded again" : "Some deletions can no longer be undone";
+    log("warn", `An object in the bucket is damaged or missing. ${event}`, { key: packKey(name) });
+    draft.add({ type: "pack", pack: { ...pack, isDamaged: true } });
+  }
+}

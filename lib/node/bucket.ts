@@ -1,0 +1,53 @@
+/** The steps of the start that concern the bucket (decision 85). A node without one does not load its code. */
+import type { KafkaServer, Services } from "../broker/mod.ts";
+import type { BucketLimits, NodeBucket } from "../bucket/mod.ts";
+import type { BrokerSettings } from "../config/mod.ts";
+import type { NodeController } from "../controller/mod.ts";
+import { DeadlineExceeded, type Io, IoFailed } from "../io/mod.ts";
+import { SettingsRefused, type StartAttempt } from "./start_attempt.ts";
+
+interface Start {
+  readonly io: Io;
+  readonly settings: BrokerSettings;
+  readonly tuning?: { readonly bucket?: Partial<BucketLimits> };
+}
+
+/** Returns a function that creates the node's bucket, or null if it has none. @throws {SettingsRefused} */
+export async function openBucket({ io, settings, tuning }: Start): Promise<(services: Services) => NodeBucket | null> {
+  const { bucketUrl: url, bucketEncryption: algorithm, bucketKmsKeyId: kmsKeyId } = settings;
+  if (url === "") return () => null;
+  const encryption = { algorithm: algorithm as "AES256" | "aws:kms", ...kmsKeyId !== "" && { kmsKeyId } };
+  const objects = await io.openObjectStore({ url, ...algorithm !== "default" && { encryption } }).catch(refuse);
+  const { NodeBucket } = await import("../bucket/mod.ts");
+  return (services) => new NodeBucket(services, objects, tuning?.bucket ?? {});
+}
+
+/** Call this before the node listens for clients. @throws {SettingsRefused} */
+export async function checkBucket(attempt: StartAttempt, bucket: NodeBucket | null, controller: NodeController, server: KafkaServer) {
+  if (bucket !== null) {
+    attempt.onFailure(() => bucket.close());
+    await attempt.unlessInterrupted(bucket.check()).catch(refuse);
+    attempt.renewDeadline();
+  }
+  const restored = controller.image.bucket;
+  if (restored?.isRestoring !== true) return;
+  if (restored.url !== bucket?.health.url) {
+    throw new SettingsRefused(`Cannot start: the cluster has not finished its restore. Start with "--bucket ${restored.url}"`);
+  }
+  server.startRefusal = "the cluster is being restored from its bucket";
+}
+
+/** Begins to copy the cluster, or waits until it is restored. Call this when the broker has registered. @throws {SettingsRefused} */
+export async function startBucket(attempt: StartAttempt, bucket: NodeBucket | null, server: KafkaServer): Promise<void> {
+  if (bucket === null) return;
+  await attempt.unlessInterrupted(bucket.start()).catch(refuse);
+  attempt.renewDeadline();
+  server.startRefusal = null;
+}
+
+function refuse(error: unknown): never {
+  const isOfBucket = error instanceof IoFailed || error instanceof Error && error.name === "BucketUnusable";
+  if (isOfBucket) throw new SettingsRefused(error.message, { cause: error });
+  if (!(error instanceof DeadlineExceeded) || error.op !== "bucket.request") throw error;
+  throw new SettingsRefused(`The bucket does not respond: ${error.message}. Check its address and the network`, { cause: error });
+}

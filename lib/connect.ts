@@ -28,7 +28,7 @@ import {
   type WorkerOptions,
 } from "./client/mod.ts";
 import { type Deadline, invariant, type Io } from "./io/mod.ts";
-import { createRealIo } from "./io/real/mod.ts";
+import { createClientIo } from "./io/real/mod.ts";
 
 export type Producer = ProducerApi;
 export const Producer = {
@@ -90,7 +90,7 @@ export const Worker = {
 const printError: WorkerOptions["onError"] & object = (error, job) =>
   console.error(job === undefined ? "Worker:" : `Job at offset ${job.offset} of "${job.topic}-${job.partition}":`, error);
 
-const realIo = (): Io => createRealIo({ onFatal: (_code, why) => invariant(false, why) });
+const realIo = (): Io => createClientIo({ onFatal: (_code, why) => invariant(false, why) });
 
 export type Admin = AdminApi;
 export const Admin = {

@@ -11,10 +11,12 @@ const SYNCS_MAX = 2;
 const SYNC_QUEUE_MAX = 4096;
 
 /**
- * Runs at most `SYNCS_MAX` calls at once. Queued calls run in order of arrival. A call whose deadline passes in the queue is not started.
+ * Runs at most `runningMax` calls at once. Queued calls run in order of arrival. A call whose deadline passes in the queue is not started.
  */
 export class SyncGate {
   readonly #deadlines: Deadlines;
+  readonly #runningMax: number;
+  readonly #name: string;
   readonly #waiting = new Set<() => void>();
   #running = 0;
   readonly #ended = () => {
@@ -25,12 +27,14 @@ export class SyncGate {
     }
   };
 
-  constructor(deadlines: Deadlines) {
+  constructor(deadlines: Deadlines, runningMax = SYNCS_MAX, name = "sync queue") {
+    this.#runningMax = runningMax;
+    this.#name = name;
     this.#deadlines = deadlines;
   }
 
-  run(deadline: Deadline, start: () => Promise<void>): Promise<void> {
-    if (this.#running < SYNCS_MAX) return this.#start(start);
+  run<T>(deadline: Deadline, start: () => Promise<T>): Promise<T> {
+    if (this.#running < this.#runningMax) return this.#start(start);
     if (this.#waiting.size >= SYNC_QUEUE_MAX) return Promise.reject(new IoFailed("sync", "queue", "EAGAIN"));
     return new Promise((resolve, reject) => {
       const begin = () => {
@@ -38,13 +42,13 @@ export class SyncGate {
         this.#start(start).then(resolve, reject);
       };
       const waker = this.#deadlines.wake(deadline, () => {
-        if (this.#waiting.delete(begin)) reject(new DeadlineExceeded(deadline.op, "sync queue", 0));
+        if (this.#waiting.delete(begin)) reject(new DeadlineExceeded(deadline.op, this.#name, 0));
       });
       this.#waiting.add(begin);
     });
   }
 
-  #start(start: () => Promise<void>): Promise<void> {
+  #start<T>(start: () => Promise<T>): Promise<T> {
     this.#running++;
     const work = start();
     work.then(this.#ended, this.#ended);

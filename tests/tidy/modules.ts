@@ -60,6 +60,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "node:*": "the machine",
       "bun:*": "the machine",
       "node-forge": "decrypts PKCS#12 stores and PKCS#8 keys, and encodes certificates",
+      "aws4fetch": "signs requests to S3",
+      "@aws-sdk/credential-provider-node": "finds the credentials of profiles and roles",
       "core-js/*": "functions that Node.js lacks",
     },
   },

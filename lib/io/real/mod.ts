@@ -1,4 +1,5 @@
 /** Creates the `Io` for the real machine. Only this folder may use the APIs of Bun and Node. */
+import { broken } from "../../invariant.ts";
 import { createCpu } from "../cpu.ts";
 import { createDeadlines } from "../deadline.ts";
 import type { Io, Timers } from "../io.ts";
@@ -8,6 +9,7 @@ import { createRealDisk } from "./disk.ts";
 import { collectGarbage, GarbageRelief, type MemoryLimits } from "./garbage.ts";
 import { IdleMemory } from "./idle_memory.ts";
 import { createRealNet } from "./net.ts";
+import type { openObjectStore } from "./objects/open.ts";
 import { processMeter } from "./process.ts";
 import { deno, isBun } from "./runtime.ts";
 
@@ -27,7 +29,16 @@ export interface RealIoOptions {
   readonly memoryLimitBytes?: number;
 }
 
-export function createRealIo({ onFatal, residentSoftLimitBytes = 0, memoryLimitBytes }: RealIoOptions): Io {
+export function createRealIo(options: RealIoOptions): Io {
+  return createIo(options, async (store, machine) => (await import("./objects/open.ts")).openObjectStore(store, machine));
+}
+
+/** Creates an `Io` without object stores, so that bundlers leave their code out of an application that uses only the client. */
+export function createClientIo(options: RealIoOptions): Io {
+  return createIo(options, () => broken("a client opens no object store"));
+}
+
+function createIo({ onFatal, residentSoftLimitBytes = 0, memoryLimitBytes }: RealIoOptions, open: typeof openObjectStore): Io {
   const deadlines = createDeadlines(realClock, realTimers);
   // Deno would ask for a further permission.
   const memoryBytes = deno === undefined && process.constrainedMemory() || Infinity;
@@ -42,7 +53,8 @@ export function createRealIo({ onFatal, residentSoftLimitBytes = 0, memoryLimitB
     disk: createRealDisk(deadlines, relief, direct),
     net: createRealNet(deadlines, relief, limits.limitBytes),
     cpu: createCpu(deadlines),
-    openObjectStore: () => Promise.reject(new Error("not yet")),
+    openObjectStore: (options) =>
+      open(options, { clock: realClock, timers: realTimers, deadlines, env: process.env, received: (bytes) => relief?.received(bytes) }),
     deadlines,
     memoryBytes,
     fatal: onFatal,

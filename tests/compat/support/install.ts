@@ -54,12 +54,18 @@ export async function strace(): Promise<string> {
 /** Installs Helm from conda-forge, unless the machine has it. Returns the command. */
 export async function helm(): Promise<string> {
   if (await have("helm")) return "helm";
-  const version = "4.2.0";
-  const prefix = join(await folder("helm"), version);
-  const program = join(prefix, "bin/helm");
+  return await fromCondaForge("helm", "kubernetes-helm", "4.2.0");
+}
+
+/** Installs SeaweedFS, which has an S3 server. Returns the command. */
+export const seaweedFs = (): Promise<string> => fromCondaForge("weed", "seaweedfs", "4.18");
+
+async function fromCondaForge(tool: string, pkg: string, version: string): Promise<string> {
+  const prefix = join(await folder(tool), version);
+  const program = join(prefix, "bin", tool);
   if (!existsSync(program)) {
-    if (!(await have("micromamba"))) throw new Error("helm is not installed and there is no micromamba to install it");
-    await mustRun(["micromamba", "create", "-y", "-p", prefix, "-c", "conda-forge", `kubernetes-helm=${version}`], { timeoutMs: 180_000 });
+    if (!(await have("micromamba"))) throw new Error(`${tool} is not installed and there is no micromamba to install it`);
+    await mustRun(["micromamba", "create", "-y", "-p", prefix, "-c", "conda-forge", `${pkg}=${version}`], { timeoutMs: 180_000 });
   }
   return program;
 }

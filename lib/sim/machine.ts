@@ -3,6 +3,7 @@
  * each process its own `Io`. Once a process has ended, its callbacks never run and its I/O calls have no effect.
  */
 import { type Clock, createCpu, createDeadlines, type Io, type Timer, type Timers } from "../io/mod.ts";
+import { SimStore } from "./bucket/store.ts";
 import type { SimDisk } from "./disk/types.ts";
 import type { SimNet } from "./net/types.ts";
 import type { Draws } from "./random.ts";
@@ -98,7 +99,7 @@ export class Machine {
       disk: this.disk.mount(incarnation, deadlines),
       net: this.#net.attach(incarnation, this.name, deadlines),
       cpu: createCpu(deadlines),
-      openObjectStore: () => Promise.reject(new Error("not yet")),
+      openObjectStore: ({ url }) => Promise.resolve(SimStore.of(world, url).open(incarnation, deadlines)),
       deadlines,
       fatal: (code, reason) => {
         if (this.#process !== incarnation) return;

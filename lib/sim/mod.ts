@@ -36,6 +36,7 @@ export { type Exit, Machine } from "./machine.ts";
 export { formatRecordId, type SimDisk } from "./disk/types.ts";
 export { PageCacheDisk, type PageCacheDiskOptions } from "./disk/disk.ts";
 export type { SimNet } from "./net/types.ts";
+export { SimStore } from "./bucket/store.ts";
 export type * from "./plan.ts";
 export * from "./history.ts";
 export { Network } from "./net/network.ts";

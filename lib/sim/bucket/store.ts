@@ -1,0 +1,165 @@
+/**
+ * A simulated object store. A world has one for each URL, and it outlives all machines. Requests take virtual time. Without faults they
+ * succeed. With faults they fail in all ways that `ObjectStore` allows.
+ */
+import { type Deadline, type Deadlines, IoFailed, type ObjectStore, type Resolver } from "../../io/mod.ts";
+import type { Draws } from "../random.ts";
+import type { Owner, World } from "../world.ts";
+
+export interface StoreBehavior {
+  /** A request and its reply each take from 1 ms up to this time. */
+  delayMsMax: number;
+  /** Maximum number of objects in a page of a listing. */
+  pageObjects: number;
+  /** Share of the requests that get status 503, without an effect. */
+  busyShare: number;
+  /** Share of the requests whose reply is lost. The caller gets an error, waits until its deadline, or repeats the request. */
+  lostShare: number;
+  /** Share of the writes and deletions that fail for the caller, and take effect up to `lateMsMax` after they were sent. */
+  lateShare: number;
+  lateMsMax: number;
+}
+
+/** `silent`: requests get no reply. `down`: connections are refused. `denied`: all access is refused. `readOnly`: changes are refused. */
+export type Outage = "silent" | "down" | "denied" | "readOnly";
+
+export interface StoreRequest {
+  readonly machine: string;
+  readonly op: "put" | "create" | "get" | "list" | "delete";
+  /** The key, the prefix of a listing, or the first key of a deletion. */
+  readonly key: string;
+}
+
+/** A process that uses the store. */
+type Caller = Owner & { readonly machine: string };
+
+const NO_FAULTS = { busyShare: 0, lostShare: 0, lateShare: 0 };
+const KEY = /^[\w.-]+(?:\/[\w.-]+)*$/;
+const STORES = new WeakMap<World, Map<string, SimStore>>();
+
+export const isChange = ({ op }: StoreRequest): boolean => op !== "get" && op !== "list";
+
+export class SimStore {
+  readonly url: string;
+  /** The content by key. Tests may read and change it. */
+  readonly objects = new Map<string, Uint8Array>();
+  readonly behavior: StoreBehavior = { delayMsMax: 20, pageObjects: 1_000, lateMsMax: 5_000, ...NO_FAULTS };
+  /** All requests that were sent, in order. */
+  readonly requests: StoreRequest[] = [];
+  readonly #world: World;
+  readonly #draws: Draws;
+  #outages: { readonly kind: Outage; readonly until: number; readonly machine: string | null }[] = [];
+
+  /** Returns the store with this URL. It is empty at first. */
+  static of(world: World, url: string): SimStore {
+    const stores = STORES.get(world) ?? new Map<string, SimStore>();
+    const normal = url.replace(/\/+$/, "");
+    if (!stores.has(normal)) STORES.set(world, stores.set(normal, new SimStore(world, normal)));
+    return stores.get(normal)!;
+  }
+
+  private constructor(world: World, url: string) {
+    this.#world = world;
+    this.url = url;
+    this.#draws = world.draws(`store/${url}`);
+  }
+
+  /** Starts an outage. @param machine the only machine that it affects, or null for all. */
+  interrupt(kind: Outage, forMs: number, machine: string | null = null): void {
+    this.#outages.push({ kind, until: this.#world.now + forMs, machine });
+  }
+
+  /** Flips a bit of an object, cuts off its end, or removes it. */
+  damage(key: string, how: "flip" | "truncate" | "remove"): void {
+    const bytes = this.objects.get(key)!.slice();
+    const at = this.#draws.below(bytes.length);
+    if (how === "remove") return void this.objects.delete(key);
+    bytes[at]! ^= 1 << this.#draws.below(8);
+    this.objects.set(key, how === "flip" ? bytes : bytes.subarray(0, at));
+  }
+
+  /** Ends all outages and failures. Damage stays, and late requests still arrive. */
+  heal(): void {
+    this.#outages = [];
+    Object.assign(this.behavior, NO_FAULTS);
+  }
+
+  /** Returns the store as one process sees it. */
+  open(caller: Caller, deadlines: Deadlines): ObjectStore {
+    const { objects, url } = this;
+    const call = <T>(op: StoreRequest["op"], key: string, deadline: Deadline, effect: () => T): Promise<T> => {
+      if (op !== "list" && !KEY.test(key)) this.#world.fail(`"${key}" is not a valid key of an object`);
+      const request = { machine: caller.machine, op, key };
+      return deadlines.call<T>(deadline, `${url}/${key}`, (resolver) => caller.alive && this.#send(caller, request, effect, resolver));
+    };
+    // The bytes are copied when they arrive, so that a caller which changes them too early damages the object.
+    const write = (key: string, bytes: Uint8Array) => void objects.set(key, new Uint8Array(bytes));
+    return {
+      url,
+      put: (key, bytes, deadline) => call("put", key, deadline, () => write(key, bytes)),
+      create: (key, bytes, deadline) =>
+        call("create", key, deadline, () => {
+          if (objects.has(key)) return false;
+          write(key, bytes);
+          return true;
+        }),
+      get: (key, deadline, range) =>
+        call("get", key, deadline, () => objects.get(key)?.slice(range?.position, range && range.position + range.bytes) ?? null),
+      list: (prefix, after, deadline) => call("list", prefix, deadline, () => this.#page(prefix, after)),
+      delete: async (keys, deadline) => {
+        // The keys of one call disappear independently of each other.
+        await Promise.all(
+          this.#split(keys).map((part) =>
+            call("delete", part[0]!, deadline, () => {
+              for (const key of part) objects.delete(key);
+            })
+          ),
+        );
+      },
+    };
+  }
+
+  #split(keys: readonly string[]): readonly (readonly string[])[] {
+    const size = this.behavior.pageObjects;
+    return Array.from({ length: Math.ceil(keys.length / size) }, (_, at) => keys.slice(at * size, (at + 1) * size));
+  }
+
+  #page(prefix: string, after: string): Awaited<ReturnType<ObjectStore["list"]>> {
+    const keys = [...this.objects.keys()].filter((key) => key.startsWith(prefix) && key > after).sort();
+    const objects = keys.slice(0, this.behavior.pageObjects).map((key) => ({ key, bytes: this.objects.get(key)!.length }));
+    return { objects, hasMore: objects.length < keys.length };
+  }
+
+  #send<T>(caller: Caller, request: StoreRequest, effect: () => T, resolver: Resolver<T>): void {
+    const [world, draws, behavior] = [this.#world, this.#draws, this.behavior];
+    const delayMs = () => draws.skewed(1, behavior.delayMsMax);
+    const reply = (send: () => void) => void world.after(delayMs(), "store.reply", caller, send);
+    const fail = (code: string, reason: string) =>
+      reply(() => resolver.reject(new IoFailed(request.op, `${this.url}/${request.key}`, code, { reason })));
+    const loseReply = () => draws.chance(0.8) && fail("ECONNRESET", "the connection was reset");
+    this.requests.push(request);
+    const outage = this.#outageOf(request);
+    if (outage === "silent") return;
+    if (outage === "down") return fail("ECONNREFUSED", "the store refuses connections");
+    if (outage !== null) return fail("EACCES", "the store refuses access");
+    if (draws.chance(behavior.busyShare)) return fail("EIO", "the store has answered with status 503");
+    // A request that is on its way does not depend on its process any more.
+    if (isChange(request) && draws.chance(behavior.lateShare)) {
+      world.after(draws.between(0, behavior.lateMsMax), `store.late.${request.op}`, null, effect);
+      return void loseReply();
+    }
+    world.after(delayMs(), `store.${request.op}`, null, () => {
+      const result = effect();
+      if (!draws.chance(behavior.lostShare)) reply(() => resolver.resolve(result));
+      else if (draws.chance(0.5)) loseReply();
+      else world.after(delayMs(), "store.retry", caller, () => this.#send(caller, request, effect, resolver));
+    });
+  }
+
+  #outageOf(request: StoreRequest): Outage | null {
+    this.#outages = this.#outages.filter(({ until }) => until > this.#world.now);
+    const applies = (kind: Outage, machine: string | null) =>
+      (machine ?? request.machine) === request.machine && (kind !== "readOnly" || isChange(request));
+    return this.#outages.find(({ kind, machine }) => applies(kind, machine))?.kind ?? null;
+  }
+}

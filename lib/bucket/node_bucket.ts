@@ -137,14 +137,19 @@ export class NodeBucket implements Bucket, Context {
     log("info", "The cluster is restored", { topics: controller.image.topics.size, next });
   }
 
+  /** Runs a round at once, if this node is the controller. Returns whether the bucket then has all changes from before the call. */
+  async copyNow(deadline: Deadline): Promise<boolean> {
+    const askedAt = this.services.io.clock.mono();
+    await this.#writer.loop.wakeUntil(deadline);
+    return this.#completeAt !== null && this.#completeAt >= askedAt;
+  }
+
   /** The only broker of a cluster copies its latest changes first, until the deadline. Otherwise the other nodes do so. */
   async stop(deadline: Deadline): Promise<void> {
-    const { io, controller } = this.services;
-    if (isController(this) && controller.image.brokers.size === 1 && this.health.state === "copying") {
-      const askedAt = io.clock.mono();
-      await this.#writer.loop.wakeUntil(deadline);
+    const isLast = isController(this) && this.services.controller.image.brokers.size === 1 && this.health.state === "copying";
+    if (isLast && !await this.copyNow(deadline)) {
       const { ageMs, problem } = this.health;
-      if (ageMs > Math.ceil(io.clock.mono() - askedAt)) log("warn", "The bucket lacks the latest changes", { ageMs, problem });
+      log("warn", "The bucket lacks the latest changes", { ageMs, problem });
     }
     this.close();
   }

@@ -42,7 +42,7 @@ import {
   Traffic,
   TransactionPartitions,
 } from "../broker/mod.ts";
-import type { Bucket, BucketLimits, NodeBucket } from "../bucket/mod.ts";
+import type { BucketLimits, NodeBucket } from "../bucket/mod.ts";
 import {
   ADMIN_LISTENER,
   type BrokerSettings,
@@ -183,7 +183,7 @@ export class RunningNode {
     return this.#parts.controller;
   }
   /** Null without `bucket.url`. */
-  get bucket(): Bucket | null {
+  get bucket(): NodeBucket | null {
     return this.#parts.bucket;
   }
   get history(): History {

@@ -121,6 +121,7 @@ export class Writer {
     }
     const { bucket, clusterId } = controller.image;
     if (bucket?.url !== store.url || bucket.isReadOnly || bucket.isRestoring) throw new StepFailed("The bucket of the cluster has changed");
+    if (isKnown && loaded.lastNumber === 0) log("warn", "The bucket is empty. Everything is uploaded again", { url: store.url });
     if (loaded.damaged !== null) log("warn", "A manifest is damaged. All later changes are uploaded again", { number: loaded.damaged });
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
     const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId });

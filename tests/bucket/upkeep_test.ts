@@ -1,0 +1,166 @@
+/** A running cluster and its bucket: requests, failovers, repairs, undoing deletions, and expiry. */
+import { expect, test } from "bun:test";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { Producer } from "../../lib/connect.ts";
+import type { TestCluster } from "../support/cluster.ts";
+import { adminOf, bucketOf, copyAll, deadlineOf, read, restoreTopic, round, statusOf, useBuckets, valueOf, write } from "./clusters.ts";
+
+const newBucket = useBuckets();
+const topicsOf = (...names: string[]) => ({ topics: names.map((name) => ({ name, partitions: 1, configs: new Map() })) });
+const HOUR_MS = 3_600_000;
+
+/** Moves the clock of the only node, with rounds in between. */
+async function passHours(cluster: TestCluster, from: number, to: number): Promise<void> {
+  for (let hours = from + 1; hours <= to; hours++) {
+    cluster.setClockAhead(1, hours * HOUR_MS);
+    await copyAll(cluster);
+  }
+}
+
+test("a round needs two requests for any number of partitions, and none if nothing has changed", async () => {
+  await using cluster = await newBucket().start({}, { topics: [{ name: "orders", partitions: 200, configs: new Map() }] });
+  await copyAll(cluster);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  await Promise.all(Array.from({ length: 200 }, (_, partition) => producer.send({ topic: "orders", partition, value: "a" })));
+  const before = bucketOf(cluster).stats.requests;
+  for (let count = 0; count < 3; count++) await copyAll(cluster);
+  expect(bucketOf(cluster).stats.requests - before).toBe(2);
+});
+
+test("uploads continue after the controller and a leader have failed", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { nodes: 3 });
+  await using admin = await adminOf(cluster);
+  const first = cluster.controllerId;
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [first, ...cluster.ids.filter((id) => id !== first)]]]) }]);
+  await write(cluster, "orders", "a");
+  await copyAll(cluster);
+  await write(cluster, "orders", "b");
+  cluster.kill(first);
+  await write(cluster, "orders", "c");
+  await copyAll(cluster);
+  await using copy = await bucket.copy();
+  expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("while the bucket is away, the cluster works, restarts, and says why the copy is old", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, topicsOf("orders"));
+  await copyAll(cluster);
+  renameSync(bucket.folder, `${bucket.folder}.away`);
+  writeFileSync(bucket.folder, "");
+  try {
+    await write(cluster, "orders", "a");
+    expect(await round(cluster)).toBe(false);
+    expect(bucketOf(cluster).health.problem).toContain(bucket.folder);
+    await cluster.stop(1);
+    await cluster.start(1);
+    await write(cluster, "orders", "b");
+    expect(await round(cluster)).toBe(false);
+  } finally {
+    rmSync(bucket.folder);
+    renameSync(`${bucket.folder}.away`, bucket.folder);
+  }
+  await copyAll(cluster);
+  expect(bucketOf(cluster).health.problem).toBeNull();
+  await using copy = await bucket.copy();
+  expect(await read(copy, "orders")).toEqual(["0:a", "1:b"]);
+});
+
+test("verify finds damaged and missing objects, and they are uploaded again", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, topicsOf("orders"));
+  for (const value of ["a", "b", "c"]) {
+    await write(cluster, "orders", value);
+    await copyAll(cluster);
+  }
+  const [first, second] = bucket.files("packs");
+  writeFileSync(first!, readFileSync(first!).fill(7, 20, 24));
+  rmSync(second!);
+  const verify = async () => {
+    valueOf(await bucketOf(cluster).verify(deadlineOf(cluster)));
+    await copyAll(cluster, async () => (await statusOf(cluster)).verification!.state === "done");
+    return (await statusOf(cluster)).verification!.damaged.map(({ problem }) => problem);
+  };
+  expect(await verify()).toEqual(["has a wrong checksum", "is missing"]);
+  rmSync(bucket.files("manifests").at(-2)!);
+  expect(await verify()).toContain("is damaged or missing");
+  expect(await verify()).toEqual([]);
+  await using copy = await bucket.copy();
+  expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("a deleted topic and deleted records can be restored for a day, and are gone afterward", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, topicsOf("orders", "users"));
+  await using admin = await adminOf(cluster);
+  await write(cluster, "orders", "secret order", "kept");
+  await write(cluster, "users", "secret user", "second user");
+  await copyAll(cluster);
+  await admin.deleteRecords(["orders", "users"].map((topic) => ({ topic, partition: 0, offset: 1 })));
+  await copyAll(cluster);
+  await admin.deleteTopics(["users"]);
+  await passHours(cluster, 0, 23);
+
+  const refusal = await bucketOf(cluster).restoreTopic(
+    { topic: "orders", as: "orders", topicId: null, withDeletedRecords: true },
+    deadlineOf(cluster),
+  );
+  expect(refusal).toMatchObject({ error: "TOPIC_ALREADY_EXISTS" });
+  await restoreTopic(cluster, { topic: "orders", as: "all-orders" });
+  await restoreTopic(cluster, { topic: "users", as: "users" });
+  expect(await read(cluster, "all-orders")).toEqual(["0:secret order", "1:kept"]);
+  expect(await read(cluster, "users")).toEqual(["1:second user"]);
+  await admin.deleteTopics(["all-orders", "users"]);
+
+  await passHours(cluster, 23, 23 + 30);
+  expect((await statusOf(cluster)).contents).toMatchObject({ deletions: [], objectCount: 1 });
+  expect(bucket.files("packs")).toHaveLength(1);
+  expect([bucket.has("secret"), bucket.has("second user"), bucket.has("kept")]).toEqual([false, false, true]);
+  await using copy = await bucket.copy();
+  expect(await read(copy, "orders")).toEqual(["1:kept"]);
+});
+
+test.each([[["x"]], [["x", "y"]], [["x", "y", "z"]]])(
+  "records that an old disk replaces with %j stay until a confirmation",
+  async (values) => {
+    const bucket = newBucket();
+    await using cluster = await bucket.start({}, topicsOf("orders"));
+    await write(cluster, "orders", "a");
+    await cluster.stop(1);
+    const putBack = await cluster.copyDisk(1);
+    await cluster.start(1);
+    await write(cluster, "orders", "lost b", "lost c");
+    await cluster.stop(1);
+    putBack();
+    await cluster.start(1, { "bucket.url": "" });
+    await write(cluster, "orders", ...values);
+    await cluster.stop(1);
+    await cluster.start(1);
+    await passHours(cluster, 0, 30);
+
+    expect(bucketOf(cluster).health.lostTopicCount).toBe(1);
+    await using copy = await bucket.copy();
+    expect(await read(copy, "orders")).toEqual(["a", ...values].map((value, offset) => `${offset}:${value}`));
+    await restoreTopic(cluster, { topic: "orders", as: "found" });
+    expect(await read(cluster, "found")).toEqual(["0:a", "1:lost b", "2:lost c"]);
+    await using admin = await adminOf(cluster);
+    await admin.deleteTopics(["found"]);
+    valueOf(await bucketOf(cluster).confirm("orders", deadlineOf(cluster)));
+    await passHours(cluster, 30, 60);
+    expect(bucket.has("lost")).toBe(false);
+  },
+);
+
+test("small chunks are merged", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { ...topicsOf("orders"), tuningOf: () => ({ bucket: { mergeCount: 5 } }) });
+  for (const value of "abcde") {
+    await write(cluster, "orders", value);
+    await copyAll(cluster);
+  }
+  await passHours(cluster, 0, 28);
+  expect(bucket.files("packs")).toHaveLength(1);
+  await using copy = await bucket.copy();
+  expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d", "4:e"]);
+});

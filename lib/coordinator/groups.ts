@@ -101,7 +101,9 @@ export class Groups implements GroupCoordinator {
       // not in the metadata was deleted.
       opened: (host) => host.submit({ kind: "existingTopics", topics: controller.image.topics }),
     });
-    this.#expiry = new OffsetExpiry(io, () => settings.offsetsRetentionCheckIntervalMs, () => this.#shards.hosts);
+    // Like records, the offsets from an old bucket must not expire before an operator has confirmed the restore.
+    const isUnconfirmed = () => [...controller.image.topics.values()].some(({ restore }) => restore?.isUnconfirmed);
+    this.#expiry = new OffsetExpiry(io, () => settings.offsetsRetentionCheckIntervalMs, () => isUnconfirmed() ? [] : this.#shards.hosts);
   }
 
   async stop(deadline: Deadline): Promise<void> {

@@ -184,3 +184,19 @@ test("the manifests before a snapshot stand in for it", async () => {
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toHaveLength(lengths.length);
 });
+
+test("old group offsets do not expire before the confirmation", async () => {
+  const bucket = newBucket();
+  await using old = await bucket.start({}, withOrders);
+  await using admin = await adminOf(old);
+  await admin.alterGroupOffsets("billing", [{ ...orders, offset: 0 }]);
+  await copyAll(old);
+  destroy(old);
+  await using cluster = await bucket.copy({ "offsets.retention.check.interval.ms": "1" });
+  await using restored = await adminOf(cluster);
+  cluster.setClockAhead(1, 8 * 86_400_000);
+  for (let count = 0; count < 3; count++) await write(cluster, "orders", "lets checks run");
+  expect(await restored.listGroupOffsets("billing")).toHaveLength(1);
+  valueOf(await bucketOf(cluster).confirm(null, deadlineOf(cluster)));
+  for (let count = 0; (await restored.listGroupOffsets("billing")).length > 0; count++) expect(count).toBeLessThan(10_000);
+});

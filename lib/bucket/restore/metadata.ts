@@ -30,7 +30,7 @@ export function restoredTopic({ services }: Context, metadata: TopicMetadata, so
 
 /** @throws {BucketUnusable} if this cluster does not accept a part. @throws {StepFailed} */
 export async function restoreMetadata(context: Context, catalog: Catalog, manifestNumber: number): Promise<void> {
-  const { io, controller, settings: { bootstrapUserName, bootstrapUserPassword } } = context.services;
+  const { io, controller, authorizer, settings: { bootstrapUserName, bootstrapUserPassword } } = context.services;
   const deadline = () => io.deadlines.in("bucket.metadata", STEP_MS);
   const entries = [...catalog.entries.values()];
   for (const entry of entries) if (entry.type === "feature") await controller.setFeature(entry.feature, entry.level, deadline());
@@ -47,6 +47,11 @@ export async function restoreMetadata(context: Context, catalog: Catalog, manife
   const isFirstUser = (entry: Entry) =>
     entry.type === "credentialChanged" && entry.user === bootstrapUserName && bootstrapUserPassword !== "";
   const access = entries.filter((entry): entry is AccessRecord => entry.type.endsWith("Changed") && !isFirstUser(entry));
+  if (!authorizer.isOn && access.some(({ type }) => type === "aclChanged")) {
+    log("warn", "The old cluster had ACLs, but this one does not enforce them. Every client can read all topics", {
+      fix: "Start with --secure",
+    });
+  }
   for (const part of parts(access, () => 1)) expectDone([await controller.changeAccess(part, deadline())]);
 
   const pinned = differingDefaults(context, entries);

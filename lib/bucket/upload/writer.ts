@@ -27,7 +27,7 @@ export const newOwnerId = ({ services: { io } }: Context): Uuid => uuidFromBytes
 interface Session {
   readonly manifests: ManifestLog;
   readonly term: number;
-  memory: RoundMemory;
+  readonly memory: RoundMemory;
   /** Monotonic time. */
   sweepsAt: number;
   /** Why the last sweep has failed, or null. */
@@ -183,7 +183,8 @@ export class Writer {
       if (swept === null) throw new StepFailed("Another node or cluster has written to the bucket");
       this.repair(swept);
       await store.delete(swept.unused);
-      Object.assign(session, { sweepsAt: io.clock.mono() + this.#cleanupDelayMs, sweepProblem: null, memory: new RoundMemory() });
+      Object.assign(session, { sweepsAt: io.clock.mono() + this.#cleanupDelayMs, sweepProblem: null });
+      session.memory.comparedIn.clear(); // Forgets deleted topics.
     } catch (error) {
       if (error instanceof StepFailed) throw error;
       session.sweepProblem = `Expired objects are not deleted: ${problemOf(io, error)}`;

@@ -1,6 +1,5 @@
 /** The areas of the console, in the order of the navigation. */
 import type { ComponentType } from "preact";
-import { Backups } from "./backups/mod.tsx";
 import { Groups } from "./groups/mod.tsx";
 import { Overview } from "./overview/mod.tsx";
 import { Nodes } from "./cluster/nodes.tsx";
@@ -33,6 +32,5 @@ export const AREAS: readonly Area[] = [
   { segment: "nodes", label: "Nodes", View: Nodes, isOffered: () => isGranted("describe", "cluster") },
   { segment: "security", label: "Security", View: Security, isOffered: isSecurityOffered },
   { segment: "settings", label: "Settings", View: Settings, isOffered: () => may("describe-configs", "cluster") },
-  { segment: "backups", label: "Backups", View: Backups, isOffered: () => isGranted("alter", "cluster") },
   { segment: "log", label: "Log", View: Log, isOffered: () => isGranted("alter", "cluster") },
 ];

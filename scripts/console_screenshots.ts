@@ -25,7 +25,6 @@ const VIEWS = [
   "nodes",
   "security",
   "settings",
-  "backups",
   "log",
 ];
 

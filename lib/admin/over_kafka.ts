@@ -19,7 +19,7 @@ const METHODS = ["GET", "POST", "PUT", "DELETE"];
 
 /**
  * The paths of the HTTP API that a Kafka client may change. Kafka's own APIs can make the same kinds of change. Other paths, such as those
- * of backups and faults, stay behind `admin.listener`, which an operator may have bound to a private address.
+ * of faults, stay behind `admin.listener`, which an operator may have bound to a private address.
  */
 const CHANGEABLE =
   /^\/v1\/(?:moves|balance(?:\/pinned\/[^/]+)?|removals(?:\/cancel)?|version-level|topics\/[^/]+\/replication-factor|queues\/[^/]+(?:\/dead-letters\/\w+)?)$/;

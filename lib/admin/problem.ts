@@ -62,7 +62,6 @@ export const HTTP_PROBLEMS = {
     meaning: "The request would lose the data that `detail` names, and has changed nothing",
   },
   "key-in-use": { status: 409, title: "Idempotency key in use", meaning: "The first request with this key is still in progress" },
-  "job-running": { status: 409, title: "Job running", meaning: "The node runs only one backup job at a time" },
   "body-too-large": { status: 413, title: "Body too large", meaning: "The body is larger than 1 MiB" },
   "unsupported-media-type": { status: 415, title: "Unsupported media type", meaning: "Bodies must be application/json in UTF-8" },
   "key-reused": { status: 422, title: "Idempotency key reused", meaning: "The key was used with a different request before" },

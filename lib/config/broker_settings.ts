@@ -186,7 +186,6 @@ const identity = [
     "Further names under which clients reach the HTTP API and the schema registry, for example https://kafka.example.com of a reverse proxy",
     own,
   ),
-  text("backup.dir", "", "Directory for the backups that the HTTP API and the console create and restore. Empty turns this off", own),
   flag("admin.faults.enable", false, "Lets tests make Kafka requests fail, with `/v1/faults`. Refused with TLS, logins or ACLs", {
     ...own,
     flag: "faults",

@@ -12,7 +12,6 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
   addFault: "only for tests, and off by default",
   addVoter: "adds",
   balance: "keeps the number of replicas",
-  cancelBackupJob: "earlier backups stay intact",
   cancelMoves: "returns to the former replicas",
   cancelRemoval: "keeps the nodes",
   changeGroupConfigs: "deletes no records",
@@ -34,7 +33,6 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
   removeVoter: "the node keeps its copy of the metadata",
   setPartitionCount: "adds",
   setUser: "replacing the password is its purpose",
-  startBackupJob: "overwrites no topic, and keeps the last copy of each",
   unpinTopic: "can be undone",
 };
 

@@ -166,7 +166,7 @@ test("AdminRequest refuses another cluster, streams, invalid requests, and chang
     { pathAndQuery: "@example/v1/topics" },
     { body: new Uint8Array(1) },
     { method: "POST", pathAndQuery: "/v1/moves", body: new Uint8Array(3 << 20) },
-    { method: "POST", pathAndQuery: "/v1/backup-job" },
+    { method: "POST", pathAndQuery: "/v1/faults" },
     { method: "POST", pathAndQuery: "/v1/balance/pinned/%2e%2e/../faults" },
     { pathAndQuery: "/v1/topics/t/tail" },
   ];

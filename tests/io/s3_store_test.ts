@@ -98,7 +98,7 @@ test("the S3 client explains other errors, without secrets", async () => {
     [403, "RequestTimeTooSkewed", "EACCES", "Set the clock"],
     [403, "SignatureDoesNotMatch", "EACCES", "Check AWS_SECRET_ACCESS_KEY"],
     [400, "ExpiredToken", "EACCES", "has expired"],
-    [501, "NotImplemented", "EIO", "NotImplemented: *** *** ***"],
+    [501, "NotImplemented", "EPROTO", "NotImplemented: *** *** ***"],
   ] as const;
   for (const [status, name, code, advice] of cases) {
     s3.faults.push(errorReply(status, name, "<Message>the-token the-secret the-key-id</Message>"));

@@ -52,10 +52,6 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   cancelRemoval: ["POST /v1/removals/cancel", [ofCluster("alter")], { nodes: [9] }, 404],
   removeVoter: ["DELETE /v1/quorum/voters/3", [ofCluster("alter")]],
   addVoter: ["PUT /v1/quorum/voters/3", [ofCluster("alter")]],
-  listBackups: ["GET /v1/backups", [ofCluster("alter")]],
-  startBackupJob: ["POST /v1/backup-job", [ofCluster("alter")], { action: "verify", name: "daily" }, 202],
-  getBackupJob: ["GET /v1/backup-job", [ofCluster("alter")]],
-  cancelBackupJob: ["DELETE /v1/backup-job", [ofCluster("alter")]],
   electLeaders: ["POST /v1/elections", [ofCluster("alter")], {}],
   createTopics: ["POST /v1/topics", [ofTopic("create", "a"), ofTopic("create", "b")], { topics: [{ name: "a" }, { name: "b" }] }],
   ensureTopic: ["PUT /v1/topics/c", [ofTopic("create", "c")], {}],
@@ -156,7 +152,6 @@ beforeAll(async () => {
   cluster = await TestCluster.start({
     settings: {
       "admin.listener": "127.0.0.1:0",
-      "backup.dir": "backups",
       "listener.security.protocol.map": "ADMIN:SASL_PLAINTEXT",
       "authorizer.class.name": STANDARD_AUTHORIZER,
       // The Kafka client that creates the transaction is anonymous.

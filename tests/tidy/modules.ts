@@ -182,7 +182,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
   admin: {
     imports: {
       client: "chooses the partition for a key, and probes advertised addresses",
-      transfer: "runs backups",
       formats: "types and errors of schemas",
       registry: "serves its REST API, decodes and encodes records",
       broker: "the services that it shows and controls",

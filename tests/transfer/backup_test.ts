@@ -1,4 +1,4 @@
-/** Backups and restores between real nodes in this process: with the command line, over HTTP, and with faults. */
+/** Backups and restores between real nodes in this process: with the command line, and with faults. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { NODE_CALLER } from "../../lib/broker/mod.ts";
@@ -7,10 +7,8 @@ import { openCluster } from "../../lib/client/mod.ts";
 import { nextTurn } from "../../lib/io/mod.ts";
 import { encodeBatch, errorName, gapBatches, ImportRecords, ImportUsers } from "../../lib/protocol/mod.ts";
 import { Admin, Producer } from "../../mod.ts";
-import { ask } from "../admin/ask_node.ts";
 import { io, soon } from "../client/setup.ts";
 import { TestCluster } from "../support/cluster.ts";
-import { copyFolder } from "../support/files.ts";
 import { ALL, at, cli, contentOf, directories, large, produce, SMALL, startBroker, task } from "./support.ts";
 
 setDefaultTimeout(60_000);
@@ -233,46 +231,13 @@ test("a backup and a restore survive the death of the leader and an interruption
   expect(await verifyBackup(task(directory), null)).toMatchObject({ recordCount: 7 });
 });
 
-test("a node runs the jobs for the HTTP API in its backup directory, and refuses invalid imports", async () => {
-  const settings = { ...SMALL, "admin.listener": "127.0.0.1:0", "backup.dir": "backups" };
-  await using cluster = await TestCluster.start({ settings });
+test("a node refuses invalid imports", async () => {
+  await using cluster = await TestCluster.start({ settings: SMALL });
   await using admin = await Admin.connect(at(cluster));
   await admin.createTopics([{ name: "orders", assignments: new Map([[0, [2, 3, 1]]]) }]);
-  await produce(cluster, "orders", large(3));
-  await admin.alterGroupOffsets("readers", [{ topic: "orders", partition: 0, offset: 1 }]);
-  const run = async (nodes: TestCluster, body: object) => {
-    expect(await ask(nodes, 1, "POST", "/backup-job", body)).toMatchObject({ status: 202, body: { job: { state: "running" } } });
-    for (;;) {
-      const { job } = (await ask(nodes, 1, "GET", "/backup-job")).body;
-      if (job.state !== "running") return job;
-    }
-  };
-  expect(await run(cluster, { action: "backup", name: "daily" })).toMatchObject({ error: null, result: { recordCount: 3, groupCount: 1 } });
-  expect(await run(cluster, { action: "verify", name: "daily" })).toMatchObject({ state: "done", recordCount: 3 });
-  expect(await run(cluster, { action: "verify", name: "weekly" })).toMatchObject({ state: "failed" });
-  expect((await ask(cluster, 1, "GET", "/backups")).body.folders).toMatchObject([{
-    name: "daily",
-    numbers: [1],
-    latest: { topicCount: 1 },
-  }]);
-  for (const body of [{ name: "../memory" }, { name: ".." }, { name: "daily", number: 1 }]) {
-    expect((await ask(cluster, 1, "POST", "/backup-job", { action: "backup", ...body })).status).toBe(400);
-  }
-
-  await using other = await TestCluster.start({ settings });
-  await copyFolder(cluster.disk(1), other.disk(1), "backups");
-  expect(await run(other, { action: "restore", name: "daily" })).toMatchObject({ error: null, state: "done" });
-  expect(await contentOf(at(other), "orders", 2)).toEqual(await contentOf(at(cluster), "orders", 2));
-  expect((await ask(other, 2, "GET", "/groups/readers/offsets")).body.offsets).toHaveLength(1);
-
-  const resume = cluster.stallDisk(1);
-  await ask(cluster, 1, "POST", "/backup-job", { action: "backup", name: "daily" });
-  expect((await ask(cluster, 1, "POST", "/backup-job", { action: "backup", name: "daily" })).status).toBe(409);
-  expect((await ask(cluster, 1, "DELETE", "/backup-job?timeoutMs=1")).status).toBe(504);
-  resume();
-  expect((await ask(cluster, 1, "DELETE", "/backup-job")).body.job.state).toBe("cancelled");
-
-  const { services } = other.node(1);
+  await admin.alterGroupOffsets("readers", [{ topic: "orders", partition: 0, offset: 0 }]);
+  await produce(cluster, "orders", ["a", "b", "c"]);
+  const { services } = cluster.node(1);
   const call = { caller: NODE_CALLER, deadline: services.io.deadlines.in("test", 30_000) };
   const errorOf = ({ errorCode }: { readonly errorCode: number }) => errorName(errorCode);
   const send = (topic: string, offset: number, baseOffset = offset) => {

@@ -41,7 +41,7 @@ const ownSettings = (broker: ClientOptions) =>
 
 /** Changes the latest manifest, as if the backup came from another cluster. */
 async function editBackup(path: string, parts: object): Promise<void> {
-  const directory = new BackupDirectory(io, path);
+  const directory = await BackupDirectory.open(io, path);
   const manifest = await directory.manifest(null);
   await directory.commit({ ...manifest, cluster: { ...manifest.cluster, ...parts } });
 }
@@ -198,7 +198,7 @@ test("a further backup shares no damaged file, and a backup of format 1 can be r
   const path = `${directory}/records/1-1.log`;
   writeFileSync(path, readFileSync(path).fill(9, 61));
   expect((await cli(broker, "backup", directory, "--keep", "1")).out).toContain("are damaged: orders-0");
-  const { scope: _, topics, ...rest } = await new BackupDirectory(io, directory).manifest(2);
+  const { scope: _, topics, ...rest } = await (await BackupDirectory.open(io, directory)).manifest(2);
   const backup = { ...rest, topics: topics.map(({ history: _, settings, ...topic }) => ({ ...topic, settings: settings.own })) };
   writeFileSync(`${directory}/backup-2.json`, JSON.stringify({ format: 1, crc: crc32c(Buffer.from(JSON.stringify(backup))), backup }));
   await using target = await startBroker();
@@ -353,10 +353,10 @@ test("mirror and restore continue a compacted topic, unless a tombstone has expi
   expect(await mirror(source, mirrored)).toMatchObject(failure("its tombstone expired"));
 });
 
-test("backup takes neither a URL nor an action for a directory", async () => {
+test("backup takes neither an unknown URL nor an action for a directory", async () => {
   await using broker = await startBroker();
   for (const command of ["backup", "restore"]) {
-    for (const url of ["s3://bucket/shop", "me@host:/shop", "host:shop", "s3:bucket/shop"]) {
+    for (const url of ["gs://bucket/shop", "me@host:/shop", "host:shop", "s3:bucket/shop"]) {
       expect(await cli(broker, command, url)).toMatchObject(failure("not supported"));
     }
   }
@@ -367,7 +367,7 @@ test("backup takes neither a URL nor an action for a directory", async () => {
   expect((await cli(broker, "backup", "list", parent)).out).toMatch(/daily +1 .* cluster/);
   expect(await cli(broker, "backup", "list", `${parent}/typo`)).toMatchObject(failure("typo"));
   expect((await cli(broker, "backup", "list")).code).toBe(0);
-  expect(["s3:", "list", "ls"].filter((name) => existsSync(name))).toEqual([]);
+  expect(["gs:", "list", "ls"].filter((name) => existsSync(name))).toEqual([]);
 });
 
 test("a restore names and skips the quotas, ACLs and settings that only Apache Kafka has, and then fails", async () => {

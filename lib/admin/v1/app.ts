@@ -23,7 +23,6 @@ import { deadLetterRoutes } from "./queues/dead_letter_routes.ts";
 import { deadLetterProblems, localQueues, queueRoutes } from "./queues/queue_routes.ts";
 import { workerRoutes } from "./queues/worker_routes.ts";
 import { aclRoutes } from "./routes/acls.ts";
-import { backupRoutes } from "./routes/backups.ts";
 import { callerRoutes, peerSessionRoutes } from "./routes/caller.ts";
 import { balanceRoutes, removalRoutes } from "./routes/balance.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
@@ -76,7 +75,6 @@ const ABOUT = {
     { name: "transactions", description: "Transactions of producers" },
     { name: "configs", description: "Settings of topics and brokers" },
     { name: "security", description: "Users, ACLs and quotas" },
-    { name: "backups", description: "Backups in a directory of the node" },
     { name: "node", description: "The node that receives the request" },
   ],
   // The empty entry stands for nodes that need no login, and for client certificates.
@@ -120,7 +118,6 @@ export function v1App(context: AdminContext): App {
   aclRoutes(api, context.services);
   quotaRoutes(api, context.services);
   nodeRoutes(api, context);
-  backupRoutes(api, context);
   faultRoutes(api, context.history);
 
   const { app } = api;

@@ -20,13 +20,13 @@ const COLUMNS = [
 
 /** Lists the backups of a directory, or if it has none, those of its subdirectories. Fails afterward if a manifest is damaged. */
 export async function listBackups(context: Context, path: string): Promise<void> {
-  const { io, out, common } = context;
+  const { io, out } = context;
   const problems: string[] = [];
-  const rows = await rowsOf(context, path, problems);
-  const entries = rows.length > 0 ? [] : await io.disk.list(path, io.deadlines.in("list the backups", common.timeout));
-  for (const name of entries.filter(({ kind }) => kind === "directory").map(({ name }) => name).sort()) {
+  const top = await BackupDirectory.open(io, path);
+  const rows = await rowsOf(top, problems);
+  for (const name of rows.length > 0 ? [] : await top.folders()) {
     rows.push(
-      ...await rowsOf(context, `${path}/${name}`, problems).catch((error: unknown) => {
+      ...await rowsOf(await BackupDirectory.open(io, `${top.path}/${name}`), problems).catch((error: unknown) => {
         if (!(error instanceof IoFailed)) throw error;
         out.note(visible(`Skipped "${name}": ${error.message}`));
         return [];
@@ -44,8 +44,7 @@ export async function listBackups(context: Context, path: string): Promise<void>
   if (problems.length > 0) throw new CheckFailed();
 }
 
-async function rowsOf({ io }: Context, directory: string, problems: string[]) {
-  const files = new BackupDirectory(io, directory);
+async function rowsOf(files: BackupDirectory, problems: string[]) {
   const all: Manifest[] = [];
   for (const number of await files.numbers()) {
     try {
@@ -57,13 +56,13 @@ async function rowsOf({ io }: Context, directory: string, problems: string[]) {
   }
   return all.map((manifest) => {
     const onlyCopies = lastCopiesOf(manifest, all.filter((other) => other !== manifest));
-    return { directory, ...summaryOf(manifest), onlyCopies };
+    return { directory: files.path, ...summaryOf(manifest), onlyCopies };
   });
 }
 
 /** Deletes one backup, after a confirmation that names the last copies in it. */
 export async function deleteBackup(context: Context, path: string, number: number): Promise<void> {
-  const directory = new BackupDirectory(context.io, path);
+  const directory = await BackupDirectory.open(context.io, path);
   // Fails for a wrong path, before the lock creates a directory there.
   if (!(await directory.numbers()).includes(number)) await directory.manifest(number);
   // With the lock, no backup prunes the other copies while the question is open.
@@ -78,7 +77,7 @@ export async function deleteBackup(context: Context, path: string, number: numbe
     await directory.remove([number]);
     await context.out.result(manifest === null ? { number } : summaryOf(manifest), () => `Deleted backup ${number}\n`);
   } finally {
-    lock.release();
+    await lock.release();
   }
 }
 

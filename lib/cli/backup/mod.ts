@@ -1,4 +1,4 @@
-/** `barnabas backup` copies a running cluster to a directory. `barnabas restore` copies it into another cluster. */
+/** `barnabas backup` copies a running cluster to a directory or to S3. `barnabas restore` copies it into another cluster. */
 import {
   type BackupResult,
   type BackupTask,
@@ -20,7 +20,9 @@ import { counted, sizeText, timeText } from "../framework/values.ts";
 import { deleteBackup, listBackups } from "./directory.ts";
 
 const JSON_FIELDS = "number, createdAtMs, scope, topicCount, recordCount, bytes, groupCount, userCount, notes, isComplete";
-const DIRECTORY = { directory: { label: "DIRECTORY", help: "directory of the backups", completes: "directory" } } as const;
+const DIRECTORY = {
+  directory: { label: "DIRECTORY", help: "directory of the backups, or s3://NAME/PREFIX", completes: "directory" },
+} as const;
 const TOPIC = { type: "list", value: "TOPIC", help: "only this topic and its group offsets", completes: "topic" } as const;
 const NUMBER = { type: "integer", value: "N", min: 1, help: "number of the backup; default the latest" } as const;
 
@@ -29,7 +31,7 @@ const OTHER_ACTIONS = /^(create|describe|help|info|ls|new|prune|remove|restore|r
 
 export const backupCommand = command({
   name: "backup",
-  summary: "copy a running cluster to a directory; list and delete backups",
+  summary: "copy a running cluster to a directory or S3; list and delete backups",
   details: `Copies topics with their committed records, settings, users, ACLs, quotas and group offsets. A further backup in the same
 directory copies only new records, except for compacted topics. Only "delete" removes the last copy of a topic.
 Exit code 1 also if a permission was missing for a part. The directory contains secrets. See docs/backup.md.`,
@@ -44,7 +46,11 @@ Exit code 1 also if a permission was missing for a part. The directory contains 
     number: { ...NUMBER, help: 'number of the backup, for --verify (default the latest) and "delete"' },
   },
   arguments: {
-    first: { label: "DIRECTORY|list|delete", help: "directory of the backups, or an action that needs no cluster", completes: "directory" },
+    first: {
+      label: "DIRECTORY|list|delete",
+      help: "directory of the backups, s3://NAME/PREFIX, or an action that needs no cluster",
+      completes: "directory",
+    },
     second: {
       label: "DIRECTORY",
       help: 'after an action: directory of the backups; default "." for "list"',
@@ -54,6 +60,7 @@ Exit code 1 also if a permission was missing for a part. The directory contains 
   },
   examples: [
     { command: "barnabas backup /backups/shop", does: "the whole cluster" },
+    { command: "barnabas backup s3://backups/shop", does: "to S3, with the AWS_* variables" },
     { command: "barnabas backup /backups/shop --verify", does: "check the latest backup" },
     { command: "barnabas backup list /backups/shop", does: "show the backups, and the last copies that each one has" },
     { command: "barnabas backup delete /backups/shop --number 3", does: "delete an old backup" },

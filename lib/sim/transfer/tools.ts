@@ -75,7 +75,7 @@ export function backupTool({ io, draws, context }: Client, from: ClientOptions, 
       return await restore();
     },
     async check(topicIds) {
-      const { manifests, damaged } = await new BackupDirectory(io, DIRECTORY).catalog();
+      const { manifests, damaged } = await (await BackupDirectory.open(io, DIRECTORY)).catalog();
       if (damaged.length > 0) return `copy: the manifest of backup ${damaged[0]} is damaged`;
       for (const { number } of manifests) await verifyBackup(task, number);
       const stored = manifests.flatMap(({ topics }) => topics).filter(({ partitions }) => partitions.some(({ files }) => files.length > 0));

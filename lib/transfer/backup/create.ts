@@ -42,7 +42,7 @@ interface Plan {
 /** Adds a backup to the directory. @throws {TransferFailed} @throws {KafkaError} @throws {IoFailed} */
 export async function createBackup(task: BackupTask, cluster: Cluster, options: BackupOptions): Promise<BackupResult> {
   const { io } = task;
-  const directory = new BackupDirectory(io, task.directory);
+  const directory = await BackupDirectory.open(io, task.directory);
   const lock = await directory.lock();
   try {
     const session = openSession(io, cluster, new Work(task));
@@ -74,7 +74,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
     await directory.remove([]);
     throw new TransferFailed(`Cannot back up to "${directory.path}": the disk is full. The earlier backups are intact. Free some space`);
   } finally {
-    lock.release();
+    await lock.release();
   }
 }
 

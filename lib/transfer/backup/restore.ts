@@ -57,7 +57,7 @@ interface Plan {
 
 /** Reads all files that a restore would use. @param number see `RestoreOptions`. @throws {TransferFailed} if one is damaged. */
 export async function verifyBackup(task: BackupTask, number: number | null): Promise<BackupResult> {
-  const directory = new BackupDirectory(task.io, task.directory);
+  const directory = await BackupDirectory.open(task.io, task.directory);
   const manifest = await chosenBackup(directory, number, []);
   const work = new Work(task);
   const files = filesOf(manifest.topics);
@@ -70,7 +70,7 @@ export async function verifyBackup(task: BackupTask, number: number | null): Pro
 
 /** Checks the cluster and the backup, and then restores it. @throws {TransferFailed} @throws {KafkaError} @throws {IoFailed} */
 export async function restoreBackup(task: BackupTask, cluster: Cluster, options: RestoreOptions): Promise<BackupResult> {
-  const directory = new BackupDirectory(task.io, task.directory);
+  const directory = await BackupDirectory.open(task.io, task.directory);
   const manifest = await chosenBackup(directory, options.number, options.topics);
   const session = openSession(task.io, cluster, new Work(task));
   const { admin, work, notes } = session;

@@ -51,7 +51,7 @@ export const PLANTED: readonly PlantedBug[] = [
     "if (lastOffset >= from) yield chunk.subarray(at, at + size);",
     60,
   ),
-  planted("a new backup directory is not synced", "backup/directory.ts", "    await this.#syncParents();\n", "", 800),
+  planted("a new backup directory is not synced", "backup/disk_files.ts", "    await this.#syncParents();\n", "", 800),
   {
     ...planted("pruning removes the last copy of a topic", "backup/catalog.ts", "topics.length + parts.length === 0", "!isCurrent", 200),
     also: [{ file: "lib/transfer/backup/directory.ts", line: "    checkPruning(before, after);\n", wrong: "" }],

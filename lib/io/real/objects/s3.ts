@@ -47,7 +47,7 @@ export class S3Store implements ObjectStore {
       body,
       async read(response) {
         await readPart(response, 0, 0);
-        if (!response.headers.has("etag")) throw new Refusal("EIO", NOT_S3);
+        if (!response.headers.has("etag")) throw new Refusal("EPROTO", NOT_S3);
         return true;
       },
       expected: (status) => isConditional && status === 412 ? false : undefined,
@@ -65,7 +65,7 @@ export class S3Store implements ObjectStore {
       async read(response) {
         // Some servers ignore the range, and others send the range with the status 200.
         const start = Number(/^bytes (\d+)-/.exec(response.headers.get("content-range") ?? "")?.[1] ?? (response.status === 200 ? 0 : NaN));
-        if (!(start <= position)) throw new Refusal("EIO", NOT_S3);
+        if (!(start <= position)) throw new Refusal("EPROTO", NOT_S3);
         const bytes = await readPart(response, position - start, Math.min(wanted, OBJECT_BYTES_MAX + 1));
         if (bytes.length > OBJECT_BYTES_MAX) throw new Refusal("EFBIG", `"${key}" is too large for an object of Barnabas. Remove it`);
         return bytes;
@@ -101,7 +101,7 @@ export class S3Store implements ObjectStore {
     const [hasMore, token] = [textOf(xml, "IsTruncated") === "true", textOf(xml, "NextContinuationToken")];
     // The next page starts after the last key, so another order would hide objects or never end.
     if (objects.some(({ key }, at) => key <= (objects[at - 1]?.key ?? after)) || hasMore && objects.length === 0 && token === "") {
-      throw new Refusal("EIO", "the server does not list keys in order. Use a general purpose bucket, or another server");
+      throw new Refusal("EPROTO", "the server does not list keys in order. Use a general purpose bucket, or another server");
     }
     return { objects, hasMore, token };
   }
@@ -129,6 +129,6 @@ export class S3Store implements ObjectStore {
 /** @throws {Refusal} unless the response has the whole element `root`. A part of a listing would look like a complete one. */
 async function readXml(response: Response, root: string): Promise<string> {
   const xml = new TextDecoder().decode(await readPart(response, 0, XML_BYTES_MAX));
-  if (!new RegExp(`</${root}>|<${root}[^<>]*/>`).test(xml)) throw new Refusal("EIO", NOT_S3, true);
+  if (!new RegExp(`</${root}>|<${root}[^<>]*/>`).test(xml)) throw new Refusal("EPROTO", NOT_S3, true);
   return xml;
 }

@@ -110,9 +110,9 @@ export class S3Client {
       const refusal = refusalOf(response.status, xml, permission, secrets);
       if (refusal.code === "EACCES" && /Token|AccessKey|Signature/.test(textOf(xml, "Code"))) this.#credentials.forget();
       const actual = response.headers.get("x-amz-bucket-region") ?? textOf(xml, "Region");
-      if (refusal.code !== "EIO" || actual === region || !REGION.test(actual)) throw refusal;
+      if (refusal.code !== "EPROTO" || actual === region || !REGION.test(actual)) throw refusal;
       this.#region = actual;
-      throw new Refusal("EIO", `the bucket is in another region. Set AWS_REGION=${actual}`, true);
+      throw new Refusal("EPROTO", `the bucket is in another region. Set AWS_REGION=${actual}`, true);
     } catch (error) {
       throw error instanceof Refusal ? error : unreachable(new URL(url).origin, error as Error);
     }

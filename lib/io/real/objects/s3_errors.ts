@@ -31,7 +31,7 @@ const KNOWN: Readonly<Record<string, readonly [code: string, advice: string]>> =
   ExpiredToken: ["EACCES", RENEW],
   InvalidToken: ["EACCES", RENEW],
   RequestTimeTooSkewed: ["EACCES", "the clock of this machine differs too much from that of the server. Set the clock"],
-  InvalidObjectState: ["EIO", "the object is archived. Restore it, and remove the lifecycle rule that archives objects"],
+  InvalidObjectState: ["EPROTO", "the object is archived. Restore it, and remove the lifecycle rule that archives objects"],
 };
 /** Besides all errors of the server. A conflict means that another conditional write of the key is in progress. */
 const TEMPORARY = ["SlowDown", "InternalError", "RequestTimeout", "BadDigest", "ConditionalRequestConflict", "OperationAborted"];
@@ -53,7 +53,7 @@ export function refusalOf(status: number, xml: string, permission: Permission, s
   if (status >= 500 && status !== 501 || status === 429 || status === 408 || TEMPORARY.includes(name)) {
     return new Refusal("EAGAIN", `the server is busy or has failed. Check it if this continues (${said})`, true);
   }
-  return new Refusal("EIO", `the server refuses the request. Check AWS_ENDPOINT_URL, AWS_REGION and the encryption (${said})`);
+  return new Refusal("EPROTO", `the server refuses the request. Check AWS_ENDPOINT_URL, AWS_REGION and the encryption (${said})`);
 }
 
 /** Explains an error of `fetch`. */

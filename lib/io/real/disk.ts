@@ -218,7 +218,7 @@ function promised<T>(op: string, path: string, start: (done: Done<T>) => void): 
   });
 }
 
-export function sync(op: "sync" | "sync directory", path: string, fd: number): Promise<void> {
+function sync(op: "sync" | "sync directory", path: string, fd: number): Promise<void> {
   const synced = promised<void>(op, path, (done) => (op === "sync" ? fs.fdatasync : fs.fsync)(fd, done));
   if (!NEEDS_FULL_SYNC) return synced;
   return synced.then(() => import("./full_sync.ts")).then(({ fullSync }) => promised<void>(op, path, (done) => fullSync(fd, done)));

@@ -1,7 +1,7 @@
 /**
  * An object store in a directory, with one file for each object. Several processes can share it.
  *
- * It does not use `Disk`, because a network file system can hang while the node's own disk is healthy. Only one operation runs at a time,
+ * It has a `Disk` of its own, because a network file system can hang while the node's disk is healthy. Only one operation runs at a time,
  * also after its deadline, so a hung directory blocks only one thread of the runtime's pool.
  */
 import { randomUUID } from "node:crypto";
@@ -9,10 +9,10 @@ import fs from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Deadline } from "../../deadline.ts";
 import { IoFailed } from "../../errors.ts";
+import type { Disk } from "../../io.ts";
 import type { ObjectStore, StoredObject } from "../../objects/types.ts";
 import { SyncGate } from "../../sync_gate.ts";
-import { sync } from "../disk.ts";
-import { isWindows } from "../runtime.ts";
+import { createRealDisk } from "../disk.ts";
 import { checkKeys, isKey, KEYS_MAX, OBJECT_BYTES_MAX } from "./keys.ts";
 import type { Machine } from "./machine.ts";
 
@@ -20,6 +20,11 @@ import type { Machine } from "./machine.ts";
 const INCOMING = "+incoming";
 /** After this time, an unfinished write belongs to a process that has died. */
 const STALE_MS = 3_600_000;
+
+/** The steps of an operation have no real time limit, because the gate must know when they have ended. */
+const STEP_MS = 2 ** 40;
+/** Fits into the memory for direct I/O. */
+const WRITE_BYTES = 4 * 1024 * 1024;
 
 const NO_ACCESS = "the user of this process may not use the directory. Change its owner or its permissions";
 const NO_SPACE = "the disk of the directory is full. Free some space";
@@ -41,6 +46,7 @@ export class DirectoryStore implements ObjectStore {
   readonly #root: string;
   readonly #incoming: string;
   readonly #machine: Machine;
+  readonly #disk: Disk;
   readonly #gate: SyncGate;
   /** A folder that has existed and must not disappear. `#incoming` is preferred, because an unmounted root is still an empty directory. */
   #seen: string | null = null;
@@ -51,7 +57,12 @@ export class DirectoryStore implements ObjectStore {
     this.#root = root;
     this.#incoming = join(root, INCOMING);
     this.#machine = machine;
+    this.#disk = createRealDisk(machine.deadlines);
     this.#gate = new SyncGate(machine.deadlines, 1, url);
+  }
+
+  get #step(): Deadline {
+    return this.#machine.deadlines.in("bucket.file", STEP_MS);
   }
 
   async put(key: string, bytes: Uint8Array, deadline: Deadline): Promise<void> {
@@ -64,7 +75,7 @@ export class DirectoryStore implements ObjectStore {
 
   get(key: string, deadline: Deadline, range?: { readonly position: number; readonly bytes: number }): Promise<Uint8Array | null> {
     return this.#run("read from", [key], deadline, async () => {
-      const bytes = await unless("ENOENT", withFile(join(this.#root, key), "r", (file) => read(file, range?.position, range?.bytes)));
+      const bytes = await unless("ENOENT", read(join(this.#root, key), range?.position, range?.bytes));
       if (bytes === null || this.#seen === null) await this.#checkRoot();
       this.#machine.received(bytes?.length ?? 0);
       return bytes;
@@ -84,7 +95,9 @@ export class DirectoryStore implements ObjectStore {
     return this.#run("delete from", keys, deadline, async () => {
       const paths = keys.map((key) => join(this.#root, key));
       for (const path of paths) await unless("ENOENT", fs.unlink(path));
-      for (const folder of new Set(paths.map((path) => dirname(path)))) await unless("ENOENT", syncFolder(folder));
+      for (const folder of new Set(paths.map((path) => dirname(path)))) {
+        await unless("ENOENT", this.#disk.syncDirectory(folder, this.#step));
+      }
       await this.#checkRoot();
     });
   }
@@ -106,15 +119,12 @@ export class DirectoryStore implements ObjectStore {
       await this.#prepare();
       const temporary = join(this.#incoming, randomUUID());
       try {
-        await withFile(temporary, "wx", async (file) => {
-          for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at, bytes.length - at, at)).bytesWritten;
-          await sync("sync", temporary, file.fd);
-        });
+        await this.#writeFile(temporary, bytes);
         const folders = key.split("/").map((_, depth, parts) => join(this.#root, ...parts.slice(0, depth)));
         for (const folder of folders.slice(1)) await unless("EEXIST", fs.mkdir(folder, 0o700));
         const isPublished = await unless("EEXIST", publish(temporary, join(this.#root, key))) !== null;
         // Also if the key or a folder existed: its writer may have died before the sync.
-        for (const folder of folders) await syncFolder(folder);
+        for (const folder of folders) await this.#disk.syncDirectory(folder, this.#step);
         return isPublished;
       } finally {
         await unless("ENOENT", fs.unlink(temporary));
@@ -122,12 +132,32 @@ export class DirectoryStore implements ObjectStore {
     });
   }
 
+  /** Bypasses the page cache, which costs processor time and would push out the records that consumers read. */
+  async #writeFile(path: string, bytes: Uint8Array): Promise<void> {
+    const file = await this.#disk.open(path, { mode: "exclusive" }, this.#step);
+    try {
+      for (let at = 0; at < bytes.length; at += WRITE_BYTES) {
+        await file.write([bytes.subarray(at, at + WRITE_BYTES)], at, this.#step, { bypassCache: true });
+      }
+      await file.sync(this.#step);
+    } finally {
+      await file.close(this.#step);
+    }
+  }
+
+  async #makeDurably(path: string): Promise<void> {
+    if (await unless("ENOENT", fs.stat(path)) !== null) return;
+    if (dirname(path) !== path) await this.#makeDurably(dirname(path));
+    await unless("EEXIST", fs.mkdir(path, 0o700));
+    await this.#disk.syncDirectory(dirname(path), this.#step);
+  }
+
   /** Creates the directory before the first write, and removes stale temporary files from time to time. */
   async #prepare(): Promise<void> {
     const { clock } = this.#machine;
     if (this.#seen !== this.#incoming) {
       await this.#checkRoot();
-      await makeDurably(this.#incoming);
+      await this.#makeDurably(this.#incoming);
       this.#seen = this.#incoming;
     }
     if (clock.mono() - this.#cleanedAt < STALE_MS) return;
@@ -167,30 +197,16 @@ function unless<T>(code: string, work: Promise<T>): Promise<T | null> {
   return work.catch((error: NodeJS.ErrnoException) => error.code === code ? null : Promise.reject(error));
 }
 
-async function withFile<T>(path: string, flags: string, use: (file: fs.FileHandle) => Promise<T>): Promise<T> {
-  const file = await fs.open(path, flags, 0o600);
+async function read(path: string, position = 0, wanted = Infinity): Promise<Uint8Array> {
+  const file = await fs.open(path);
   try {
-    return await use(file);
+    const length = Math.max(0, Math.min(wanted, (await file.stat()).size - position));
+    if (length > OBJECT_BYTES_MAX) throw Object.assign(new Error("The object is too large"), { code: "EFBIG" });
+    const bytes = new Uint8Array(length);
+    let at = 0;
+    for (let count = 1; at < length && count > 0; at += count) count = (await file.read(bytes, at, length - at, position + at)).bytesRead;
+    return bytes.subarray(0, at);
   } finally {
     await file.close();
   }
-}
-
-async function read(file: fs.FileHandle, position = 0, wanted = Infinity): Promise<Uint8Array> {
-  const length = Math.max(0, Math.min(wanted, (await file.stat()).size - position));
-  if (length > OBJECT_BYTES_MAX) throw Object.assign(new Error("The object is too large"), { code: "EFBIG" });
-  const bytes = new Uint8Array(length);
-  let at = 0;
-  for (let count = 1; at < length && count > 0; at += count) count = (await file.read(bytes, at, length - at, position + at)).bytesRead;
-  return bytes.subarray(0, at);
-}
-
-/** Windows syncs only handles with write access. */
-const syncFolder = (path: string): Promise<void> => withFile(path, isWindows ? "r+" : "r", ({ fd }) => sync("sync directory", path, fd));
-
-async function makeDurably(path: string): Promise<void> {
-  if (await unless("ENOENT", fs.stat(path)) !== null) return;
-  if (dirname(path) !== path) await makeDurably(dirname(path));
-  await unless("EEXIST", fs.mkdir(path, 0o700));
-  await syncFolder(dirname(path));
 }

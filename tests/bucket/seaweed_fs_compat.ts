@@ -8,6 +8,7 @@ import { bytesOf, machineWith, objectStoreContract, soon } from "../io/objects/c
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { type SeaweedFs, startSeaweedFs } from "../support/seaweed_fs.ts";
 import { at, contentOf, large, produce, startBroker } from "../transfer/support.ts";
+import { loseAndRestoreCluster } from "./lost_cluster.ts";
 
 setDefaultTimeout(180_000);
 
@@ -62,5 +63,9 @@ describe.skipIf(program === undefined)("SeaweedFS", () => {
     expect(JSON.parse(list.stdout)).toMatchObject([{ directory: "s3://bucket/backups/shop", number: 2, recordCount: 12 }]);
     expect(await barnabas(env, "restore", "s3://bucket/backups/shop", "-b", target.bootstrapServers)).toMatchObject({ exitCode: 0 });
     expect(await contentOf(at(target), "orders", 11)).toEqual(await contentOf(at(source), "orders", 11));
+  });
+
+  test("a secured cluster loses all disks, is restored on one node and grows to three, and its applications continue", async () => {
+    await loseAndRestoreCluster(folder, await open("bucket/cluster"), server.envOf("owner"));
   });
 });

@@ -1,4 +1,4 @@
-/** `npm run bench`: runs all benchmarks one after the other. Takes about 28 minutes and needs an otherwise idle machine. */
+/** `npm run bench`: runs all benchmarks one after the other. Takes about 31 minutes and needs an otherwise idle machine. */
 for (
   const bench of [
     "raw_limits.ts",
@@ -8,6 +8,7 @@ for (
     "schemas.ts",
     "transactions.ts",
     "queues.ts",
+    "bucket.ts",
     "client.ts",
     "runtimes.ts",
     "console_sweep.ts",

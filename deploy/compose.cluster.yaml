@@ -11,6 +11,17 @@ x-environment: &environment
   # For commands in the containers, for example: docker compose -f deploy/compose.cluster.yaml exec kafka-1 barnabas topic list
   BARNABAS_BOOTSTRAP: kafka-1:19092,kafka-2:19092,kafka-3:19092
   BARNABAS_COMMAND_CONFIG: /etc/barnabas/secrets/client.properties
+  # For a copy of the cluster in a bucket, set these in your shell. See docs/bucket.md.
+  BARNABAS_BUCKET_URL:
+  BARNABAS_BUCKET_RESTORE:
+  BARNABAS_BUCKET_RESTORE_COPY:
+  BARNABAS_BUCKET_ENCRYPTION:
+  BARNABAS_BUCKET_KMS_KEY_ID:
+  AWS_ACCESS_KEY_ID:
+  AWS_SECRET_ACCESS_KEY:
+  AWS_SESSION_TOKEN:
+  AWS_REGION:
+  AWS_ENDPOINT_URL:
 x-broker: &broker
   image: barnabas
   depends_on:

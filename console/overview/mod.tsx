@@ -20,6 +20,7 @@ import {
   Tabs,
   useData,
 } from "../ui/mod.ts";
+import { AgeStat } from "../bucket/age.tsx";
 import { Welcome } from "../topics/welcome.tsx";
 import { Health } from "./health.tsx";
 import { Nodes } from "./nodes.tsx";
@@ -86,6 +87,7 @@ function Figures({ cluster, history }: { readonly cluster: Cluster; readonly his
       <Stat label="Stored" hint={history.missingNodes.length > 0 ? "on the nodes that respond" : "with all replicas"}>
         {formatBytes(stored)}
       </Stat>
+      {cluster.bucket && <AgeStat health={cluster.bucket} />}
     </Stats>
   );
 }

@@ -9,6 +9,7 @@ import {
   FormDialog,
   href,
   may,
+  me,
   navigate,
   Notice,
   plural,
@@ -67,6 +68,9 @@ function AddPartitions({ topic: { name, partitionCount }, onClose }: Props) {
   );
 }
 
+/** The next dialog says whether the bucket can restore the records. */
+const deletes = () => me.value?.hasBucket ? "deletes" : "permanently deletes";
+
 function DeleteRecords({ topic, onClose }: Props) {
   const [form, bind] = useForm({ partition: "all", before: "" });
   const isAll = form.partition === "all";
@@ -107,7 +111,7 @@ function DeleteRecords({ topic, onClose }: Props) {
         ? <p>There are no such records.</p>
         : (
           <p>
-            This permanently deletes <b>{plural(count, "record")}</b> in {plural(steps.length, "partition")} of{" "}
+            This {deletes()} <b>{plural(count, "record")}</b> in {plural(steps.length, "partition")} of{" "}
             <b>{topic.name}</b>, even if a group has not read them yet.
           </p>
         )}
@@ -123,7 +127,7 @@ function DeleteTopic({ topic: { name, recordCount, sizeBytes }, onClose }: Props
   };
   return (
     <Confirm title="Delete topic" action="Delete" typed={name} onSubmit={submit} onClose={onClose}>
-      This permanently deletes <b>{name}</b> with{" "}
+      This {deletes()} <b>{name}</b> with{" "}
       <b>{recordCount === null ? "all its records" : `${plural(recordCount, "record")} (${formatBytes(sizeBytes)})`}</b>, its settings, and
       the offsets that groups have committed for it.
     </Confirm>

@@ -17,6 +17,7 @@ import type { HttpService } from "./over_kafka.ts";
 import { problem } from "./problem.ts";
 import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 
+export { bucketSummary } from "./bucket_summary.ts";
 export { cleanupDefaultsOf } from "./diagnosis/findings.ts";
 export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { CertificateFacts } from "./diagnosis/facts.ts";

@@ -18,11 +18,12 @@ const PATH_LENGTH_MAX = 16 * 1024;
 const METHODS = ["GET", "POST", "PUT", "DELETE"];
 
 /**
- * The paths of the HTTP API that a Kafka client may change. Kafka's own APIs can make the same kinds of change. Other paths, such as those
- * of faults, stay behind `admin.listener`, which an operator may have bound to a private address.
+ * The paths of the HTTP API that a Kafka client may change. Kafka's own APIs can make the same kinds of change, except that a restore from
+ * the bucket brings deleted records back. Other paths, such as those of faults, stay behind `admin.listener`, which an operator may have
+ * bound to a private address.
  */
 const CHANGEABLE =
-  /^\/v1\/(?:moves|balance(?:\/pinned\/[^/]+)?|removals(?:\/cancel)?|version-level|topics\/[^/]+\/replication-factor|queues\/[^/]+(?:\/dead-letters\/\w+)?)$/;
+  /^\/v1\/(?:bucket\/\w+|moves|balance(?:\/pinned\/[^/]+)?|removals(?:\/cancel)?|version-level|topics\/[^/]+\/replication-factor|queues\/[^/]+(?:\/dead-letters\/\w+)?)$/;
 
 const TURNED_OFF = {
   admin: (nodeId: number) => `The HTTP admin API of node ${nodeId} is off: restart the node with --admin HOST:PORT, or name another node`,

@@ -43,6 +43,10 @@ export const COMMANDS: CommandTable = {
     summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
     load: async () => (await import("./cluster/mod.ts")).clusterGroup,
   },
+  bucket: {
+    summary: "show and verify the copy of the cluster in its bucket, and undo deletions",
+    load: async () => (await import("./bucket/mod.ts")).bucketGroup,
+  },
   backup: {
     summary: "copy a running cluster to a directory; list and delete backups",
     load: async () => (await import("./backup/mod.ts")).backupCommand,

@@ -100,7 +100,7 @@ async function withAddress(commands: CommandTable, { common }: Context, step: Fi
   const node = program === "barnabas" ? await commands[first]?.load() : undefined;
   const called = node !== undefined && isGroup(node) ? node.commands.find(({ name }) => name === second) : node;
   if (called?.connects !== true) return step;
-  const hasAddress = words.some((word) => ["--bootstrap", "--url", "--local"].includes(word));
+  const hasAddress = words.some((word) => ["--bootstrap", "--url", "--local", "--bucket"].includes(word));
   const flags = [
     ["--bootstrap", hasAddress ? null : bootstrap],
     ["--command-config", common["command-config"]],

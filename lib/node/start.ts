@@ -630,7 +630,7 @@ function startBalancer(services: Services): Balancer {
 function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext, parts: NodeParts & Core, facts: FactCollector): void {
   const { services, storage, links, server, listeners, admin, history, readiness } = parts;
   const certificates = () => parts.tls.certificates();
-  facts.started({ services, server, readiness, listeners, certificates });
+  facts.started({ services, server, readiness, bucket: parts.bucket, listeners, certificates });
   // In a cluster, the HTTP API of another node may ask for the history.
   if (keepsHistory && (admin !== null || links !== null)) history.start(server);
   const needs: Parameters<AdminNode["serve"]>[0] = {

@@ -412,6 +412,41 @@ export const METRICS = {
     ["family"],
   ),
 
+  // ── the bucket ──
+  bucketAge: gauge(
+    "bucket_age_seconds",
+    "seconds",
+    "Age of the copy: the bucket has all changes that are older. Missing without `bucket.url`, and after `--restore-copy`",
+    [],
+    "`barnabas_bucket_age_seconds > 2 * barnabas_bucket_lag_limit_seconds` for 5 minutes: `barnabas doctor` names the cause. " +
+      "`absent(barnabas_bucket_age_seconds)` finds a forgotten `--bucket`",
+  ),
+  bucketLagLimit: gauge("bucket_lag_limit_seconds", "seconds", "The setting `bucket.lag.ms`"),
+  bucketState: gauge(
+    "bucket_state",
+    "0 or 1",
+    "Whether the bucket has this state: copying, restoring, read_only or fenced",
+    ["state"],
+    '`barnabas_bucket_state{state="fenced"} == 1`: another cluster has taken the bucket over',
+  ),
+  bucketDamaged: gauge(
+    "bucket_damaged_objects",
+    "objects",
+    "Damaged or missing objects in the bucket that are not replaced yet",
+    [],
+    "`barnabas_bucket_damaged_objects > 0` for 15 minutes: run `barnabas bucket verify`",
+  ),
+  bucketUnconfirmed: gauge(
+    "bucket_unconfirmed_topics",
+    "topics",
+    "Topics that wait for `barnabas bucket confirm`, because they were restored, or have lost records without a deletion (restored, lost)",
+    ["reason"],
+    "`barnabas_bucket_unconfirmed_topics > 0` for 1 hour: the disks or the bucket grow. Run `barnabas bucket status`",
+  ),
+  bucketRequests: counter("bucket_requests_total", "requests", "Requests of this node to the bucket"),
+  bucketRequestFailures: counter("bucket_request_failures_total", "requests", "Requests to the bucket that have failed or timed out"),
+  bucketUploadedBytes: counter("bucket_uploaded_bytes_total", "bytes", "Bytes that this node has written to the bucket"),
+
   // ── deadlines ──
   deadlineExceeded: counter(
     "deadline_exceeded_total",

@@ -31,9 +31,11 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
   receiveRecords: "only locks records",
   removeFault: "only for tests",
   removeVoter: "the node keeps its copy of the metadata",
+  restoreFromBucket: "creates a new topic",
   setPartitionCount: "adds",
   setUser: "replacing the password is its purpose",
   unpinTopic: "can be undone",
+  verifyBucket: "replaces only damaged objects",
 };
 
 type Case = readonly [request: string, body: unknown, loss: string];
@@ -63,8 +65,8 @@ const LOSSES: Readonly<Record<string, Case>> = {
   deleteAcls: ["DELETE /acls?principal=User:bob", undefined, 'Deletes 1 ACL: allow User:bob to read topic "tea"'],
   removeNodes: ["POST /removals", { nodes: [3] }, "Removes node 3 for good"],
 };
-/** `history_test.ts` has a hanging transaction, and `queues_test.ts` a compacted queue. */
-const TESTED_ELSEWHERE = ["abortHangingTransaction", "redriveDeadLetters"];
+/** `history_test.ts` has a hanging transaction, `queues_test.ts` a compacted queue, and `tests/cli/bucket_test.ts` a bucket. */
+const TESTED_ELSEWHERE = ["abortHangingTransaction", "redriveDeadLetters", "confirmBucket"];
 
 let cluster: TestCluster;
 let producer: Producer;

@@ -1,7 +1,8 @@
 /** The pure part of the diagnosis: which facts lead to which findings. */
 import { expect, test } from "bun:test";
 import { addressReport, type Probe, type ProbedAddress, probeOf } from "../../lib/admin/diagnosis/addresses.ts";
-import type { Answered, BrokerFacts, ClusterFacts, MetadataFacts, QueueFacts } from "../../lib/admin/diagnosis/facts.ts";
+import { bucketNotes } from "../../lib/admin/diagnosis/bucket.ts";
+import type { Answered, BrokerFacts, BucketFacts, ClusterFacts, MetadataFacts, QueueFacts } from "../../lib/admin/diagnosis/facts.ts";
 import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
 import { findingsOf } from "../../lib/admin/diagnosis/findings.ts";
 import { settingFacts } from "../../lib/admin/diagnosis/setting_facts.ts";
@@ -72,6 +73,14 @@ const queues = (more: Partial<QueueFacts>) => ({
   queues: { unusableDeadLetterTopics: NONE, failingDeadLetters: NONE, fullPartitions: NONE, ...more },
 });
 
+const BUCKET: BucketFacts = {
+  ...{ url: "s3://a/b", state: "copying", ageMs: 0, lagMs: 60_000, problem: null, isController: false },
+  ...{ damagedObjectCount: 0, unconfirmedTopicCount: 0, lostTopicCount: 0 },
+};
+/** Returns a cluster with these facts about the bucket. Node 1 is the controller. */
+const buckets = (...all: (Partial<BucketFacts> | null)[]) =>
+  cluster(...all.map((more, at) => node(at + 1, { bucket: more && { ...BUCKET, isController: at === 0, ...more } })));
+
 /** Each finding is written as its severity, its id and its nodes. */
 const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a healthy node", cluster(node(1)), []],
@@ -79,6 +88,19 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a missing dead-letter topic", second(queues({ unusableDeadLetterTopics: QUEUE })), ["warning dead-letters-blocked 2"]],
   ["a dead letter that is too large", second(queues({ failingDeadLetters: QUEUE })), ["warning dead-letters-blocked 2"]],
   ["a full queue", second(queues({ fullPartitions: QUEUE })), ["warning queue-full 2"]],
+  ["a copy that is a little late", buckets({ ageMs: 125_000 }), []],
+  ["an old copy", buckets({ ageMs: 140_000 }, {}, {}), ["warning bucket-behind "]],
+  ["a node that has missed the news about the copy", buckets({}, { ageMs: 900_000 }, {}), []],
+  ["an old copy without a controller", buckets({ isController: false }, { ageMs: 900_000 }, {}), ["warning bucket-behind "]],
+  ["a fenced cluster", buckets({ state: "fenced", ageMs: 900_000 }), ["error bucket-fenced "]],
+  ["a read-only copy", buckets({ state: "read-only", ageMs: 900_000 }, null, null), []],
+  ["nodes with another bucket or none", buckets({}, { url: "s3://a/c" }, null), ["warning bucket-differs 2", "warning bucket-differs 3"]],
+  ["nodes without a bucket", buckets(null, null, null), []],
+  ["damaged objects", buckets({ damagedObjectCount: 2 }), ["warning bucket-damaged "]],
+  ["lost and restored topics", buckets({ lostTopicCount: 1, unconfirmedTopicCount: 1 }), [
+    "warning bucket-records-lost ",
+    "warning restore-unconfirmed ",
+  ]],
   ["a certificate with a month left", second(certificate(30)), []],
   ["a certificate with a week left", second(certificate(7)), ["warning certificate-expires 2"]],
   [
@@ -159,6 +181,15 @@ test.each(CASES)("findingsOf() judges %s", (_, facts, expected) => {
 test("findingsOf() counts partitions, and names only a few", () => {
   const [finding] = findingsOf(second(newer({ leaderless: MANY })));
   expect(finding!.problem).toBe("There is no leader for 5000 partitions (a:0, a:1 and 4998 more)");
+});
+
+test("findingsOf() names the age of an old copy and its cause, and bucketNotes() a cluster that is not copied", () => {
+  const [finding] = findingsOf(buckets({ ageMs: 600_000, problem: "The store refuses the key" }));
+  expect(finding!.problem).toBe("The copy in s3://a/b is 10 minutes old. The store refuses the key");
+  const metadata = { bucketUrl: BUCKET.url };
+  expect(bucketNotes([{ id: 1, bucket: null, metadata }])).toEqual([expect.stringContaining("No node has --bucket")]);
+  const notesOf = (state: BucketFacts["state"]) => bucketNotes([{ id: 1, bucket: { ...BUCKET, state }, metadata }]);
+  expect([notesOf("copying"), notesOf("read-only")]).toEqual([[], [expect.stringContaining("--restore-copy")]]);
 });
 
 test("findingsOf() keeps ids with special characters out of commands", () => {

@@ -112,7 +112,15 @@ describe("/metrics", () => {
     const ofLogins = "barnabas_logins_total";
     // These have rows for each share group. `queues_test.ts` tests them.
     const ofQueues = ["barnabas_queue_records", "barnabas_queue_oldest_record_age_seconds"];
-    expect([...contract.keys()].filter((name) => !served.has(name))).toEqual([ofLogins, ...ofTls, ...ofOtherNodes, ...ofQueues]);
+    // These need a bucket. `tests/cli/bucket_test.ts` tests them.
+    const ofBucket = [...contract.keys()].filter((name) => name.startsWith("barnabas_bucket_"));
+    expect([...contract.keys()].filter((name) => !served.has(name))).toEqual([
+      ofLogins,
+      ...ofTls,
+      ...ofOtherNodes,
+      ...ofQueues,
+      ...ofBucket,
+    ]);
   });
 
   test("has no duplicate rows, and consistent histograms", async () => {

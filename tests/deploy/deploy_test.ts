@@ -167,6 +167,26 @@ describe("deploy/compose.yaml", () => {
   });
 });
 
+test("deploy/compose.cluster.yaml passes the variables of a bucket on, and the entry script accepts them", async () => {
+  const file = Bun.YAML.parse(await text("deploy/compose.cluster.yaml")) as { readonly "x-environment": Record<string, string | null> };
+  const given = {
+    BARNABAS_BUCKET_URL: "s3://backups/shop",
+    BARNABAS_BUCKET_RESTORE: "true",
+    BARNABAS_BUCKET_RESTORE_COPY: "false",
+    BARNABAS_BUCKET_ENCRYPTION: "aws:kms",
+    BARNABAS_BUCKET_KMS_KEY_ID: "alias/shop",
+    AWS_ACCESS_KEY_ID: "key",
+    AWS_SECRET_ACCESS_KEY: "hidden-key",
+    AWS_SESSION_TOKEN: "hidden-token",
+    AWS_REGION: "eu-west-1",
+    AWS_ENDPOINT_URL: "https://s3.example",
+  };
+  expect(Object.entries(file["x-environment"]).flatMap(([name, value]) => value === null ? [name] : [])).toEqual(Object.keys(given));
+  const checked = await entry(["--check"], given);
+  expect([checked.code, checked.has("bucket.url=s3://backups/shop"), checked.has("bucket.restore=true")]).toEqual([0, true, true]);
+  expect(checked.out + checked.error).not.toMatch(/Ignored|hidden-/);
+});
+
 test("commands in the containers of the compose files use addresses that are reachable there", async () => {
   for (const file of ["deploy/compose.yaml", "deploy/compose.cluster.yaml"]) {
     const { services } = Bun.YAML.parse(await text(file)) as { readonly services: Readonly<Record<string, ComposeService>> };

@@ -8,6 +8,7 @@ import { Producer } from "../../mod.ts";
 import { Document } from "../admin/openapi.ts";
 import { eventsOf } from "../support/events.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { basic, recordLog, send } from "./http_client.ts";
 
 setDefaultTimeout(60_000);
@@ -21,6 +22,7 @@ const ofTransaction = (operation: AclOperation, name = "writer"): Need => [opera
 const SET = { set: { "metrics.topics.max": "7" } };
 const TO_START = { to: { kind: "earliest" } };
 const HANGING = { topic: "tea", partition: 0, producerId: 7, startOffset: 0 };
+const RESTORE = { topic: "none", as: "d" };
 const READS_JOBS = ofGroup("read", "jobs");
 const READS_LETTERS = ofTopic("read", "dlq.jobs");
 /** Gets its receipt before the tests. */
@@ -43,6 +45,10 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   listConnections: ["GET /v1/connections", [ofCluster("describe")]],
   getLogs: ["GET /v1/logs?node=2", [ofCluster("alter")]],
   verifyReplicas: ["GET /v1/verification?topic=tea", [ofCluster("alter")]],
+  getBucket: ["GET /v1/bucket", [ofCluster("describe")]],
+  verifyBucket: ["POST /v1/bucket/verify", [ofCluster("alter")], undefined, 202],
+  restoreFromBucket: ["POST /v1/bucket/restores", [ofCluster("alter"), ofTopic("read", "none"), ofTopic("create", "d")], RESTORE, 404],
+  confirmBucket: ["POST /v1/bucket/confirm", [ofCluster("alter")], {}],
   getBalance: ["GET /v1/balance", [ofCluster("describe")]],
   balance: ["POST /v1/balance", [ofCluster("alter")]],
   unpinTopic: ["DELETE /v1/balance/pinned/secret", [ofCluster("alter")]],
@@ -123,6 +129,7 @@ const WITHOUT_RULE = [
   "listUnderReplicatedPartitions",
 ];
 
+const bucketFolder = ownFolder("barnabas-bucket-");
 let cluster: TestCluster;
 const portOf = (node: number) => cluster.node(node).adminAddress!.port;
 const deadline = () => cluster.node(1).services.io.deadlines.in("test", 30_000);
@@ -153,6 +160,8 @@ beforeAll(async () => {
     settings: {
       "admin.listener": "127.0.0.1:0",
       "listener.security.protocol.map": "ADMIN:SASL_PLAINTEXT",
+      "bucket.url": `file://${bucketFolder}`,
+      "bucket.lag.ms": "500",
       "authorizer.class.name": STANDARD_AUTHORIZER,
       // The Kafka client that creates the transaction is anonymous.
       "super.users": "User:admin;User:ANONYMOUS",
@@ -174,7 +183,10 @@ beforeAll(async () => {
   await as("admin", "PUT /v1/queues/jobs", { topics: ["tea"], lockMs: 600_000 });
   ACKNOWLEDGEMENT.receipts.push((await as("admin", "POST /v1/queues/jobs/receive", { topics: ["tea"] })).body.records[0].receipt);
 });
-afterAll(() => cluster[Symbol.asyncDispose]());
+afterAll(async () => {
+  await cluster[Symbol.asyncDispose]();
+  removeFolder(bucketFolder);
+});
 
 describe("NATS CVE-2025-30215", () => {
   test("the table has every operation of the OpenAPI document", async () => {
@@ -210,6 +222,13 @@ describe("NATS CVE-2025-30215", () => {
       expect(allowed.status, allowed.text).toBeOneOf(status === undefined ? [200, 201] : [status]);
     });
   }
+});
+
+test("the status of the bucket names only the topics that the caller may describe", async () => {
+  const stored = async (user: string) => (await as(user, "GET /v1/bucket")).body.contents?.topics.map(({ name }: { name: string }) => name);
+  while (!(await stored("admin"))?.includes("dlq.jobs"));
+  await grant([ofCluster("describe"), ofTopic("describe", "dlq.jobs")]);
+  expect(await stored("alice")).toEqual(["dlq.jobs"]);
 });
 
 test("the leader checks the permission for a step of a search", async () => {

@@ -19,6 +19,25 @@ security:
 schemaRegistry:
   enabled: false
 
+# A copy of the whole cluster in an object store. See docs/bucket.md.
+bucket:
+  # s3://NAME/PREFIX. Empty for no copy.
+  url: ""
+  # What a new cluster does if the bucket has data. "takeover" restores it, and fences the cluster that has written it. "copy" restores
+  # it, and never writes to it. Empty refuses to start.
+  restore: ""
+  region: ""
+  # Only for other stores than AWS.
+  endpoint: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Not needed with a role.
+  existingSecret: ""
+  # For a role of the pods, for example "eks.amazonaws.com/role-arn: ARN". The chart creates the account, unless you name your own.
+  serviceAccountAnnotations: {}
+  existingServiceAccount: ""
+  # AES256 or aws:kms. Default: that of the bucket.
+  encryption: ""
+  kmsKeyId: ""
+
 networkPolicy:
   # Lets only the pods of this release reach the port between nodes. Needs a network plugin that enforces policies.
   enabled: true

@@ -1,5 +1,6 @@
 /** Reads the facts of a started node from its modules. Waits for no other node, so that it also works without a majority. */
 import type { KafkaServer, Readiness, Services } from "../../broker/mod.ts";
+import type { Bucket } from "../../bucket/mod.ts";
 import { cleanupDefaults, formatAddress, isLoopback, type Listener, resolveTopicConfig } from "../../config/mod.ts";
 import { effectiveMinInSync, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { isUnderReplicated, originalReplicas, type PartitionImage, type TopicImage } from "../../state/mod.ts";
@@ -28,6 +29,7 @@ export interface BrokerParts {
   readonly services: Services;
   readonly server: KafkaServer;
   readonly readiness: Readiness;
+  readonly bucket: Bucket | null;
   readonly listeners: readonly Listener[];
   readonly certificates: () => readonly CertificateFacts[];
 }
@@ -58,7 +60,7 @@ export class BrokerFactsReader {
 
   async read(): Promise<BrokerFacts> {
     const disk = await this.#disk.look();
-    const { services, server, readiness } = this.#parts;
+    const { services, server, readiness, bucket } = this.#parts;
     const { controller, storage, groups, transactions, io } = services;
     return {
       unready: readiness.reasons(),
@@ -78,6 +80,7 @@ export class BrokerFactsReader {
       unloadableTransactions: problemsIn(TRANSACTIONS_TOPIC, transactions.stats().loadFailures),
       transactions: { idle: idleFacts(services), ...coordinatedTransactions(services) },
       queues: queueFacts(services),
+      bucket: bucket && { ...bucket.health, isController: controller.quorum().leader === services.nodeId },
       listeners: listenerFacts(this.#parts),
       certificates: this.#parts.certificates(),
       hasServedRecords: server.stats.apis.some(({ name, requests }) => (name === "Produce" || name === "Fetch") && requests.some(Boolean)),
@@ -180,6 +183,7 @@ function metadataFacts({ controller, settings }: Services): MetadataFacts {
     underMinInSync: underMinInSync.facts,
     underReplicated: underReplicated.facts,
     ...settingFacts(image),
+    bucketUrl: image.bucket?.isReadOnly ? undefined : image.bucket?.url,
     internalTopics: topics.filter(({ internal }) => internal).map(({ name, partitions }): InternalTopicFacts => {
       const { replicas } = partitions.reduce((fewest, next) => next.replicas.length < fewest.replicas.length ? next : fewest);
       return { name, replicaCount: replicas.length, otherBrokers: brokers.map(({ id }) => id).filter((id) => !replicas.includes(id)) };

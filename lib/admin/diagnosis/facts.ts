@@ -3,6 +3,7 @@
  * so that the size does not grow with the number of partitions.
  */
 import type { Unready } from "../../broker/mod.ts";
+import type { BucketHealth } from "../../bucket/mod.ts";
 
 /** Maximum number of examples in a `Sample`. */
 export const EXAMPLES_MAX = 5;
@@ -82,6 +83,8 @@ export interface BrokerFacts {
   readonly transactions: TransactionFacts;
   /** Older versions leave it out. */
   readonly queues?: QueueFacts;
+  /** Null if the node has no `bucket.url`. Older versions leave it out. */
+  readonly bucket?: BucketFacts | null;
   /** The listeners without TLS or SASL. The others cannot be probed without credentials. */
   readonly listeners: readonly ListenerFacts[];
   readonly certificates: readonly CertificateFacts[];
@@ -89,6 +92,8 @@ export interface BrokerFacts {
   readonly hasServedRecords: boolean;
   readonly metadata: MetadataFacts;
 }
+
+export type BucketFacts = BucketHealth & { readonly isController: boolean };
 
 export interface CertificateFacts {
   readonly listener: string;
@@ -164,6 +169,8 @@ export interface MetadataFacts {
   readonly oldThrottles: Sample<Throttle>;
   /** Topics whose protection `allow.loss.of` has ended. */
   readonly unprotectedTopics: readonly string[];
+  /** The bucket that the cluster has last written to, if any. */
+  readonly bucketUrl?: string | undefined;
 }
 
 export interface Throttle {

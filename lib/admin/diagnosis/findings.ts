@@ -3,6 +3,7 @@ import { type EffectiveSettings, lossOfSettings } from "../../config/mod.ts";
 import { ALLOW_LOSS_CONFIG, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { allowLossCommand, isProtectedTopic, ONLY_REPLICA } from "../../state/mod.ts";
 import { VERSION } from "../../version.ts";
+import { bucketFindings } from "./bucket.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
 import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, sampleOf } from "./facts.ts";
 import { type Finding, type Fix, fix, nodesText, ordered, sampleText } from "./finding.ts";
@@ -39,7 +40,7 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
   return ordered([
     ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions]
       .flatMap((rule) => [...rule(cluster)]),
-    ...[retention, singleReplicas, throttles, protections, faults].flatMap((rule) => [...rule(cluster)]),
+    ...[retention, singleReplicas, throttles, protections, faults, bucketFindings].flatMap((rule) => [...rule(cluster)]),
     ...[availability, diskState, diskLimits, damage, certificates, queueFindings].flatMap((rule) =>
       brokers.flatMap((broker) => [...rule(broker, cluster)])
     ),

@@ -5,9 +5,10 @@
 import { identifyBroker } from "../../client/mod.ts";
 import type { Io } from "../../io/mod.ts";
 import { addressReport, type Advertised, advertisedIn, type Probe, type ProbedAddress, probeOf } from "./addresses.ts";
+import { bucketNotes } from "./bucket.ts";
 import type { FactCollector } from "./fact_collector.ts";
 import { type Finding, ordered } from "./finding.ts";
-import { findingsOf } from "./findings.ts";
+import { brokersOf, findingsOf } from "./findings.ts";
 
 export { type Finding, type Fix, fix, nodesText } from "./finding.ts";
 
@@ -44,7 +45,8 @@ async function diagnose(collector: FactCollector): Promise<Diagnosis> {
   const addresses = advertised.map((address, at) => ({ ...address, fromNode: probes[at]! }));
   const { findings, notes } = addressReport(facts.nodeId, addresses, null);
   const nodes = facts.nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
-  return { nodeId: facts.nodeId, nodes, findings: ordered([...findingsOf(facts), ...findings]), notes, addresses };
+  const allNotes = [...bucketNotes(brokersOf(facts)), ...notes];
+  return { nodeId: facts.nodeId, nodes, findings: ordered([...findingsOf(facts), ...findings]), notes: allNotes, addresses };
 }
 
 /** Findings that explain why a node cannot start. They name nodes and their addresses, but no data. */
@@ -69,7 +71,9 @@ export async function withOwnProbes(io: Io, diagnosis: Diagnosis): Promise<Diagn
   const { findings, notes } = addressReport(nodeId, addresses, probes);
   const others = diagnosis.findings.filter(({ id }) => !id.startsWith("address-"));
   const reachable = addresses.filter((_, at) => probes[at]!.outcome === "ok").map(({ address }) => address);
-  return { ...diagnosis, findings: ordered([...others, ...findings]), notes: addresses.length === 0 ? diagnosis.notes : notes, reachable };
+  const outdated = addressReport(nodeId, addresses, null).notes;
+  const otherNotes = diagnosis.notes.filter((note) => !outdated.includes(note));
+  return { ...diagnosis, findings: ordered([...others, ...findings]), notes: [...otherNotes, ...notes], reachable };
 }
 
 function probeAll(io: Io, addresses: readonly Advertised[]): Promise<readonly Probe[]> {

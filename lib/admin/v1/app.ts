@@ -25,6 +25,7 @@ import { workerRoutes } from "./queues/worker_routes.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { callerRoutes, peerSessionRoutes } from "./routes/caller.ts";
 import { balanceRoutes, removalRoutes } from "./routes/balance.ts";
+import { bucketRoutes } from "./routes/bucket.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { diagnosisRoutes } from "./routes/diagnosis.ts";
@@ -67,6 +68,7 @@ const ABOUT = {
   },
   tags: [
     { name: "cluster", description: "The cluster and its nodes" },
+    { name: "bucket", description: "The copy of the cluster in an object store" },
     { name: "topics", description: "Topics and their partitions" },
     { name: "records", description: "Records of the partitions" },
     { name: "schemas", description: "Subjects and versions of the schema registry" },
@@ -96,6 +98,7 @@ export function v1App(context: AdminContext): App {
   removalRoutes(api, context.services);
   diagnosisRoutes(api, context);
   verificationRoutes(api, context);
+  bucketRoutes(api, context);
   leaderRoutes(api, context);
   logRoutes(api, context);
   topicRoutes(api, context.services);

@@ -1,6 +1,7 @@
 /** Types of the HTTP responses, inferred from the schemas of the routes. The command line and the console import them with `import type`. */
 import type { z } from "@hono/zod-openapi";
 import type { Reply } from "./operation.ts";
+import type * as bucket from "./bucket_schemas.ts";
 import type * as moveProgress from "./move_progress.ts";
 import type * as deadLetters from "./queues/dead_letter_routes.ts";
 import type * as queue from "./queues/queue.ts";
@@ -38,6 +39,10 @@ import type * as topicSchemas from "./topic_schemas.ts";
 /** The body that a handler returns for a schema. */
 type Json<Schema extends z.ZodType> = Reply<Schema>["body"];
 
+export type BucketStatus = Json<typeof bucket.BucketStatus>;
+export type BucketVerification = Json<typeof bucket.BucketVerification>;
+export type StartedBucketRestore = Json<typeof bucket.StartedRestore>;
+export type BucketConfirmation = Json<typeof bucket.Confirmation>;
 export type Move = Json<typeof moveProgress.Move>;
 export type Payload = Json<typeof payload.Payload>;
 export type FoundRecords = Json<typeof searchSchemas.FoundRecords>;

@@ -82,8 +82,9 @@ export class Progress {
     const rate = (this.#records - since.records) / seconds;
     const { what, total } = this.#options;
     const parts = [
-      `${what}: ${counted(this.#records, "record")}`,
-      `${number(rate)}/s`,
+      ...this.#records === 0 && this.#bytes > 0
+        ? [`${what}: ${sizeText(this.#bytes)}`]
+        : [`${what}: ${counted(this.#records, "record")}`, `${number(rate)}/s`],
       `${sizeText(Math.round((this.#bytes - since.bytes) / seconds))}/s`,
     ];
     if (total !== null && total > 0) {

@@ -17,6 +17,8 @@ const VARIANTS = [
   "settings.num\\.partitions=3,extraEnv[0].name=TZ,extraEnv[0].value=UTC,imagePullSecrets[0].name=pull,tolerations[0].operator=Exists," +
   "networkPolicy.clients[0].podSelector.matchLabels.app=shop,extraEnv[1].name=KEY,extraEnv[1].valueFrom.secretKeyRef.name=a," +
   "extraEnv[1].valueFrom.secretKeyRef.key=b",
+  "bucket.url=s3://backups/shop,bucket.restore=copy,bucket.region=eu-west-1,bucket.endpoint=https://s3.example,bucket.existingSecret=keys," +
+  "bucket.encryption=aws:kms,bucket.kmsKeyId=alias/shop,bucket.serviceAccountAnnotations.role=writer",
 ];
 
 describe.skipIf(helm === null)("the Helm chart", () => {
@@ -59,6 +61,28 @@ describe.skipIf(helm === null)("the Helm chart", () => {
     expect(find(objects, "NetworkPolicy")).toBeDefined();
   });
 
+  test("gives the nodes the bucket, with its credentials and their account", async () => {
+    const objects = await render(helm!, VARIANTS[3]!);
+    const variables = Object.entries({
+      AWS_ENDPOINT_URL: "https://s3.example",
+      AWS_REGION: "eu-west-1",
+      BARNABAS_BUCKET_ENCRYPTION: "aws:kms",
+      BARNABAS_BUCKET_KMS_KEY_ID: "alias/shop",
+      BARNABAS_BUCKET_RESTORE_COPY: "true",
+      BARNABAS_BUCKET_URL: "s3://backups/shop",
+    }).map(([name, value]) => ({ name, value }));
+    const container = { env: expect.arrayContaining(variables), envFrom: [{ secretRef: { name: "keys" } }] };
+    expect(find(objects, "StatefulSet")!.spec!.template.spec).toMatchObject({ serviceAccountName: "barnabas", containers: [container] });
+    expect(find(objects, "ServiceAccount")).toMatchObject({ metadata: { name: "barnabas", annotations: { role: "writer" } } });
+    expect(find(objects, "NetworkPolicy")).toMatchObject({ spec: { policyTypes: ["Ingress"] } });
+
+    const own = await render(helm!, "bucket.url=s3://backups,bucket.restore=takeover,bucket.existingServiceAccount=own");
+    expect(find(own, "StatefulSet")!.spec!.template.spec).toMatchObject({ serviceAccountName: "own" });
+    expect(containerOf(own, "StatefulSet").env).toContainEqual({ name: "BARNABAS_BUCKET_RESTORE", value: "true" });
+    expect(find(own, "ServiceAccount")).toBeUndefined();
+    expect(JSON.stringify(await render(helm!, "bucket=null"))).not.toMatch(/BUCKET|AWS_|"ServiceAccount"/);
+  });
+
   test("opens the port between nodes only to the release, and the others to the chosen clients", async () => {
     const client = { ipBlock: { cidr: "10.0.0.0/8" } };
     const objects = await render(helm!, `networkPolicy.clients[0].ipBlock.cidr=${client.ipBlock.cidr}`);
@@ -76,6 +100,9 @@ describe.skipIf(helm === null)("the Helm chart", () => {
     ["security.enabled=false", 'Cannot change security.enabled from "true" to "false"'],
     ["security.existingSecret=own", "Cannot change security.existingSecret"],
     ["networkPolicy.enabled=false,networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8", "Cannot use networkPolicy.clients"],
+    ["bucket.restore=takeover", "Cannot use bucket.restore without bucket.url"],
+    ["bucket.url=s3://a,bucket.kmsKeyId=b", "Cannot use bucket.kmsKeyId"],
+    ["bucket.url=s3://a,bucket.existingServiceAccount=b,bucket.serviceAccountAnnotations.c=d", "Annotate that account yourself"],
     ["storage.size=1Gi", 'Cannot change storage.size from "10Gi" to "1Gi"'],
   ])("refuses an upgrade with %s", async (values, message) => {
     await expect(render(helm!, values, await render(helm!, ""))).rejects.toThrow(message);

@@ -27,7 +27,7 @@ export const orSkip = (tool: Promise<string>): Promise<string | null> =>
   tool.catch((error: Error) => (console.warn(`Skipping tests of the Helm chart: ${error.message}`), null));
 
 const KINDS: Readonly<Record<string, readonly string[]>> = {
-  "v1": ["ConfigMap", "Secret", "Service", "PersistentVolumeClaim"],
+  "v1": ["ConfigMap", "Secret", "Service", "ServiceAccount", "PersistentVolumeClaim"],
   "apps/v1": ["StatefulSet"],
   "policy/v1": ["PodDisruptionBudget"],
   "networking.k8s.io/v1": ["NetworkPolicy"],

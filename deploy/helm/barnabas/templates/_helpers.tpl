@@ -97,6 +97,17 @@ volumeMounts:
 - { name: BARNABAS_ADMIN_LISTENER, value: "0.0.0.0:9644" }
 # A subdirectory, because a volume may contain lost+found.
 - { name: BARNABAS_LOG_DIRS, value: /var/lib/barnabas/data }
+{{- with .Values.bucket }}
+{{- $variables := dict "BARNABAS_BUCKET_URL" .url "AWS_REGION" .region "AWS_ENDPOINT_URL" .endpoint "BARNABAS_BUCKET_ENCRYPTION" .encryption "BARNABAS_BUCKET_KMS_KEY_ID" .kmsKeyId }}
+{{- with .restore }}
+  {{- $_ := set $variables (eq . "copy" | ternary "BARNABAS_BUCKET_RESTORE_COPY" "BARNABAS_BUCKET_RESTORE") "true" }}
+{{- end }}
+{{- range $variable, $value := $variables }}
+{{- if $value }}
+- { name: {{ $variable }}, value: {{ replace "$" "$$" $value | quote }} }
+{{- end }}
+{{- end }}
+{{- end }}
 {{- if .Values.security.enabled }}
 {{- $names := .Values.security.hostNames }}
 {{- range list $name (print $name "-registry") }}

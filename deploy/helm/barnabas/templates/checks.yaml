@@ -12,12 +12,24 @@
 {{- if and (.Values.networkPolicy).clients (not (dig "enabled" true .Values.networkPolicy)) }}
   {{- fail "Cannot use networkPolicy.clients with networkPolicy.enabled=false. Remove them, or turn the policy on" }}
 {{- end }}
+{{- $bucket := .Values.bucket | default dict }}
+{{- range $key, $value := $bucket }}
+  {{- if and $value (not $bucket.url) }}
+    {{- fail (printf "Cannot use bucket.%s without bucket.url. Remove it, or name a bucket" $key) }}
+  {{- end }}
+{{- end }}
+{{- if and $bucket.existingServiceAccount $bucket.serviceAccountAnnotations }}
+  {{- fail "Cannot use bucket.serviceAccountAnnotations with bucket.existingServiceAccount. Annotate that account yourself" }}
+{{- end }}
+{{- if and $bucket.kmsKeyId (ne (toString $bucket.encryption) "aws:kms") }}
+  {{- fail "Cannot use bucket.kmsKeyId without bucket.encryption=aws:kms. Add that, or remove the key" }}
+{{- end }}
 
 {{- $settings := keys (.Values.settings | default dict) }}
 {{- range .Values.extraEnv }}
   {{- $settings = append $settings .name }}
 {{- end }}
-{{- $own := "^(barnabas.|kafka.(cfg.)?)?(replicas|(node|broker).id|process.roles|log.dirs?|(advertised.)?listeners|(admin|peer|peer.advertised).listener|controller.quorum.(voters|bootstrap.servers)|secrets.(dir|host.names)|schema.registry.(enable|listener))$" }}
+{{- $own := "^(barnabas.|kafka.(cfg.)?)?(replicas|(node|broker).id|process.roles|log.dirs?|(advertised.)?listeners|(admin|peer|peer.advertised).listener|controller.quorum.(voters|bootstrap.servers)|secrets.(dir|host.names)|schema.registry.(enable|listener)|bucket.(url|restore|restore.copy|encryption|kms.key.id))$" }}
 {{- range $settings }}
   {{- if regexMatch $own (lower .) }}
     {{- fail (printf "Cannot set %q: the chart sets it. Remove it from settings and extraEnv" .) }}

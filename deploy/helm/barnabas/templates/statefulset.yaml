@@ -1,5 +1,6 @@
 {{- $name := include "barnabas.name" . }}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.security.enabled }}
+{{- $bucket := .Values.bucket | default dict }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -21,6 +22,10 @@ spec:
       annotations: {{ mergeOverwrite $scrape (.Values.podAnnotations | default dict) | toJson }}
     spec:
       {{- include "barnabas.pod" . | nindent 6 }}
+      {{- if $bucket.url }}
+      # A role needs no automounted token: the cloud adds a token of its own.
+      serviceAccountName: {{ $bucket.existingServiceAccount | default $name | quote }}
+      {{- end }}
       # The wait of preStop, and 40 seconds for the stop itself.
       terminationGracePeriodSeconds: {{ add .Values.stopWaitSeconds 40 }}
       affinity: {{ toJson .Values.affinity }}
@@ -44,6 +49,9 @@ spec:
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
+          {{- with $bucket.existingSecret }}
+          envFrom: [{ secretRef: { name: {{ quote . }} } }]
+          {{- end }}
           ports:
             - { name: kafka, containerPort: 9092 }
             - { name: admin, containerPort: 9644 }
@@ -51,7 +59,7 @@ spec:
             {{- if .Values.schemaRegistry.enabled }}
             - { name: registry, containerPort: 8081 }
             {{- end }}
-          # An empty pod 0 waits for the other pods before it listens.
+          # An empty pod 0 waits for the other pods before it listens. /livez succeeds during a recovery or a restore of any length.
           startupProbe:
             httpGet: { path: /livez, port: admin, scheme: {{ $scheme }} }
             periodSeconds: 2

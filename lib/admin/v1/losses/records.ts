@@ -34,6 +34,13 @@ function recordCount({ topicId, partitions }: TopicImage, logs: LogStates): numb
   return count;
 }
 
+/** Returns a sentence on the copy of a topic in the bucket, after a blank. Empty if the cluster keeps no such copy. */
+function undoText({ controller: { image: { bucket } }, settings }: Services, { configs }: TopicImage): string {
+  if (settings.bucketUrl === "" || bucket === null || bucket.isReadOnly) return "";
+  if (configs.get("bucket.enable")?.trim().toLowerCase() === "false") return ' The bucket has no copy ("bucket.enable=false").';
+  return ' Records that have reached the bucket can be restored until "bucket.undo.ms" has passed.';
+}
+
 /** Returns null if the topic is empty, or if its deletion will be refused. */
 export async function lossOfTopic(services: Services, topic: TopicImage, deadline: Deadline): Promise<string | null> {
   if (deletionProblem(topic) !== null) return null;
@@ -42,7 +49,8 @@ export async function lossOfTopic(services: Services, topic: TopicImage, deadlin
   const content = INTERNAL_CONTENT.get(topic.name);
   if (content !== undefined) return `Deletes topic "${topic.name}", which stores ${content}.`;
   const records = count === null ? "all its records (some partitions do not report how many)" : counted(count, "record");
-  return `Deletes topic "${topic.name}" with ${records}, its settings, and the offsets that groups have committed for it.`;
+  return `Deletes topic "${topic.name}" with ${records}, its settings, and the offsets that groups have committed for it.` +
+    undoText(services, topic);
 }
 
 interface Log {
@@ -52,18 +60,22 @@ interface Log {
 }
 
 /** Returns null if there are no records before the offset, or if the deletion will be refused. */
-export function lossOfRecords({ settings }: Services, topic: TopicImage, log: Log, before: number | "latest"): string | null {
+export function lossOfRecords(services: Services, topic: TopicImage, log: Log, before: number | "latest"): string | null {
   const { partition, logStartOffset: start, highWatermark } = log;
   const end = before === "latest" ? highWatermark : before;
-  const isRefused = end > highWatermark || !resolveTopicConfig(topic.configs, settings).log.cleanupPolicy.delete;
+  const isRefused = end > highWatermark || !resolveTopicConfig(topic.configs, services.settings).log.cleanupPolicy.delete;
   if (isRefused || end <= start) return null;
   return `Deletes ${counted(end - start, "record")} of "${topic.name}-${partition}" (offsets ${start} to ${end - 1}), ` +
-    "even if a group has not read them.";
+    `even if a group has not read them.${undoText(services, topic)}`;
 }
 
 /** Returns null unless the change lets the cleanup delete more records of a topic that has some. The change must be valid. */
-export async function lossOfSettingsChange(services: Services, change: SettingsChange, { caller, deadline }: Call): Promise<string | null> {
-  const losses = change.type === "topic" ? lossesInTopic(services, change) : lossesOfDefaults(services, change);
+export function lossOfSettingsChange(services: Services, change: SettingsChange, call: Call): Promise<string | null> {
+  return lossesText(services, change.type === "topic" ? lossesInTopic(services, change) : lossesOfDefaults(services, change), call);
+}
+
+/** Describes what the cleanup deletes in each topic. Leaves out empty topics, and returns null if all are empty. */
+export async function lossesText(services: Services, losses: Map<TopicImage, string>, { caller, deadline }: Call): Promise<string | null> {
   const logs = await logStates(services, [...losses.keys()], deadline);
   const affected = [...losses.keys()].filter((topic) => recordCount(topic, logs) !== 0);
   if (affected.length === 0) return null;

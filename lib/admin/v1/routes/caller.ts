@@ -19,6 +19,7 @@ export const Me = z.object({
   isReadOnly: flag("Whether this node refuses all changes over HTTP (`admin.read.only`)", false),
   acceptsLogin: flag("False if this node has no ACLs and needs no login, so that it ignores credentials"),
   hasSession: flag("Whether the cookie of a session has identified the caller", false),
+  hasBucket: flag("Whether this node has `bucket.url`, so that deletions may be undone", false),
 }).openapi("Me");
 
 const Operation = z.enum(ACL_OPERATIONS).exclude(["unknown", "any", "all"]);
@@ -55,7 +56,8 @@ function identityRoutes(api: Api, { authorizer, controller, settings, nodeSettin
     const isUnrestricted = reason === "super-user" || !authorizer.isOn || settings.authorizerLogOnly;
     const hasSession = proof !== undefined && "session" in proof;
     const { clusterId } = controller.image;
-    return { status: 200, body: { principal, clusterId, isUnrestricted, isReadOnly: settings.adminReadOnly, acceptsLogin, hasSession } };
+    const ofNode = { isReadOnly: settings.adminReadOnly, acceptsLogin, hasBucket: settings.bucketUrl !== "" };
+    return { status: 200, body: { principal, clusterId, isUnrestricted, hasSession, ...ofNode } };
   });
 
   api.add({

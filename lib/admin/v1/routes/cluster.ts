@@ -6,8 +6,9 @@ import type { BrokerImage, MetadataImage } from "../../../state/mod.ts";
 import { VERSION } from "../../../version.ts";
 import type { AdminContext } from "../../context.ts";
 import { onCluster } from "../access.ts";
+import { BucketHealth } from "../bucket_schemas.ts";
 import type { Api } from "../operation.ts";
-import { brokerParam, count, field, flag, text } from "../params.ts";
+import { brokerParam, count, field, flag, orNull, text } from "../params.ts";
 import { brokerWithId } from "../topic_schemas.ts";
 
 const tag = "cluster";
@@ -59,9 +60,10 @@ export const Cluster = z.object({
   }),
   brokers: field(z.array(Broker), "Nodes that have served Kafka clients, ordered by id", []),
   nodes: field(z.array(Member), "All nodes, ordered by id. Empty on a single node, and below version level 2", []),
+  bucket: orNull(BucketHealth, "State of the copy in the bucket, as this node knows it; null without `bucket.url`"),
 }).openapi("Cluster");
 
-export function clusterRoutes(api: Api, { services, followerLags }: AdminContext): void {
+export function clusterRoutes(api: Api, { services, followerLags, bucket }: AdminContext): void {
   const { controller } = services;
   const viewOf = (broker: BrokerImage) => brokerView(broker, controller.image, followerLags().find(({ node }) => node === broker.id));
 
@@ -96,6 +98,7 @@ export function clusterRoutes(api: Api, { services, followerLags }: AdminContext
           roles: [...isBroker ? ["broker" as const] : [], ...mayVote ? ["controller" as const] : []],
           isVoter: voters.some((voter) => voter.id === id),
         })),
+        bucket: bucket?.health ?? null,
       },
     };
   });

@@ -52,7 +52,11 @@ export const Diagnosis = z.object({
   nodeId: node("Node that received the request"),
   nodes: field(z.array(node("Id of a node")), "Nodes that have answered", [1, 2, 3]),
   findings: field(z.array(Finding), "Problems, the most important first. Empty if nothing is wrong", []),
-  notes: field(z.array(text("A doubt", "The address may work only from outside")), "Addresses that the node cannot judge", []),
+  notes: field(
+    z.array(text("A note", "The address may work only from outside")),
+    "Facts that may be intended, and doubts about addresses",
+    [],
+  ),
   addresses: field(z.array(Address), "Advertised addresses of the nodes that accept clients, for a check from another place", []),
 }).openapi("Diagnosis");
 

@@ -1,0 +1,41 @@
+/** Describes the records that can be deleted after the confirmation of a restore or of a loss. */
+import type { Call, Services } from "../../../broker/mod.ts";
+import type { BucketStatus } from "../../../bucket/mod.ts";
+import { cleanupDefaults, effectiveSettings, lossOfSettings } from "../../../config/mod.ts";
+import type { TopicImage } from "../../../state/mod.ts";
+import { lossesText } from "./records.ts";
+import { topicsText } from "./words.ts";
+
+/** The settings that equal the state of an unconfirmed topic. */
+const KEEP_ALL = new Map([["cleanup.policy", "delete"], ["retention.ms", "-1"], ["retention.bytes", "-1"]]);
+
+/** Returns the names of the topics that wait for a confirmation. @param only null for all. */
+export function waitingTopics({ restores, contents }: BucketStatus, only: string | null) {
+  const namesOf = (rows: readonly { readonly topic: string }[]) => rows.map(({ topic }) => topic).filter((name) => (only ?? name) === name);
+  return {
+    restored: namesOf(restores.filter(({ phase }) => phase === "unconfirmed")),
+    lost: namesOf(contents?.deletions.filter(({ kind }) => kind === "lost") ?? []),
+  };
+}
+
+export async function lossOfConfirmation(
+  services: Services,
+  status: BucketStatus,
+  only: string | null,
+  call: Call,
+): Promise<string | null> {
+  const { restored, lost } = waitingTopics(status, only);
+  const defaults = cleanupDefaults(services.nodeSettings);
+  const losses = new Map<TopicImage, string>();
+  for (const topic of restored.flatMap((name) => services.controller.image.topics.get(name) ?? [])) {
+    const settings = effectiveSettings(defaults, topic.configs);
+    const loss = topic.internal ? null : lossOfSettings(effectiveSettings(settings, KEEP_ALL), settings);
+    if (loss !== null) losses.set(topic, loss);
+  }
+  const sentences = [await lossesText(services, losses, call) ?? []].flat();
+  if (lost.length > 0 || status.contents === null && status.health.lostTopicCount > 0) {
+    const where = lost.length > 0 ? ` in ${topicsText(services, call.caller, lost)}` : "";
+    sentences.push(`The records that the cluster has lost${where} expire in the bucket, which has their only copy.`);
+  }
+  return sentences.join(" ") || null;
+}

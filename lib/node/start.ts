@@ -251,6 +251,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     if (options.checksCleanup) await checkCleanupDefaults(context, core, services, facts);
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
+    facts.isRestoring = controller.image.bucket?.isRestoring === true;
     await startBucket(attempt, bucket, server);
     await createBootTopics(context, core);
     const readiness = new Readiness(storage, controller, server, () => forwarding?.cutOffNodes(forwardingListeners) ?? []);

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { addressReport, type Probe, type ProbedAddress, probeOf } from "../../lib/admin/diagnosis/addresses.ts";
 import { bucketNotes } from "../../lib/admin/diagnosis/bucket.ts";
 import type { Answered, BrokerFacts, BucketFacts, ClusterFacts, MetadataFacts, QueueFacts } from "../../lib/admin/diagnosis/facts.ts";
+import { RESTORING } from "../../lib/admin/diagnosis/facts.ts";
 import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
 import { findingsOf } from "../../lib/admin/diagnosis/findings.ts";
 import { settingFacts } from "../../lib/admin/diagnosis/setting_facts.ts";
@@ -190,6 +191,12 @@ test("findingsOf() names the age of an old copy and its cause, and bucketNotes()
   expect(bucketNotes([{ id: 1, bucket: null, metadata }])).toEqual([expect.stringContaining("No node has --bucket")]);
   const notesOf = (state: BucketFacts["state"]) => bucketNotes([{ id: 1, bucket: { ...BUCKET, state }, metadata }]);
   expect([notesOf("copying"), notesOf("read-only")]).toEqual([[], [expect.stringContaining("--restore-copy")]]);
+});
+
+test("findingsOf() suggests no rescue while the cluster is being restored", () => {
+  const fixesFor = (waitsFor: string) => JSON.stringify(findingsOf(cluster(...[1, 2, 3].map((id) => node(id, null, { waitsFor })))));
+  expect(fixesFor("a leader")).toContain("cluster rescue");
+  expect(fixesFor(RESTORING)).not.toContain("cluster rescue");
 });
 
 test("findingsOf() keeps ids with special characters out of commands", () => {

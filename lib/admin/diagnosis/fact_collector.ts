@@ -6,7 +6,7 @@ import type { FactExchange } from "../../controller/mod.ts";
 import type { Io } from "../../io/mod.ts";
 import { VERSION } from "../../version.ts";
 import { BrokerFactsReader, type BrokerParts } from "./broker_facts.ts";
-import type { ClusterFacts, NodeFacts } from "./facts.ts";
+import { type ClusterFacts, type NodeFacts, RESTORING } from "./facts.ts";
 
 /** The connections of a node to the rest of its cluster. */
 export interface OtherNodes {
@@ -24,6 +24,8 @@ export class FactCollector {
   readonly #settings: { readonly nodeId: number };
   /** Why the node has not joined its cluster yet, or null. */
   joinProblem: string | null = null;
+  /** Whether the start waits for the restore of the cluster. */
+  isRestoring = false;
   #others: OtherNodes | null = null;
   #broker: BrokerFactsReader | null = null;
 
@@ -46,6 +48,7 @@ export class FactCollector {
 
   /** Returns why the node is still starting. */
   waitsFor(): string {
+    if (this.isRestoring) return RESTORING;
     return this.#others?.waitsFor() ?? this.joinProblem ?? "it is recovering its data";
   }
 

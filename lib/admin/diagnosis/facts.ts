@@ -58,6 +58,9 @@ export interface NodeFacts {
   readonly broker: BrokerFacts | null;
 }
 
+/** The value of `waitsFor` during the restore of the cluster. Callers without a login see it, so it has no details. */
+export const RESTORING = "the cluster is being restored from its bucket";
+
 export interface BrokerFacts {
   /** The reasons of `/readyz`. */
   readonly unready: readonly Unready[];

@@ -5,7 +5,7 @@ import { allowLossCommand, isProtectedTopic, ONLY_REPLICA } from "../../state/mo
 import { VERSION } from "../../version.ts";
 import { bucketFindings } from "./bucket.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
-import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, sampleOf } from "./facts.ts";
+import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, RESTORING, sampleOf } from "./facts.ts";
 import { type Finding, type Fix, fix, nodesText, ordered, sampleText } from "./finding.ts";
 import { queueFindings } from "./queues.ts";
 
@@ -148,7 +148,9 @@ function* startingNodes(cluster: Cluster): Iterable<Finding> {
       nodes: ids,
       problem: `The start of ${nodesText(ids)} is not complete: ${waitsFor}`,
       impact: "A node serves no clients until it has started",
-      fixes: [fix("Start any missing nodes. A waiting node continues by itself, so do not restart it"), ...mayLackData ? [RESCUE] : []],
+      fixes: waitsFor === RESTORING
+        ? [fix("Wait for the download. The log of the controller shows the progress, and what holds it up")]
+        : [fix("Start any missing nodes. A waiting node continues by itself, so do not restart it"), ...mayLackData ? [RESCUE] : []],
     };
   }
 }

@@ -2,7 +2,11 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { lossOfConfirmation } from "../../lib/admin/v1/losses/bucket.ts";
+import { NODE_CALLER } from "../../lib/broker/mod.ts";
+import type { BucketStatus } from "../../lib/bucket/mod.ts";
 import { METRICS } from "../../lib/telemetry/contract.ts";
+import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { runWith } from "./fake.ts";
@@ -36,6 +40,7 @@ afterAll(async () => {
 });
 
 test("the command in the status restores a deleted topic, which waits for a confirmation", async () => {
+  expect((await ask(cluster, 1, "DELETE", "/topics/orders")).body.detail).toContain("reached the bucket can be restored");
   await run("topic", "delete", "orders", "--yes");
   const [, command] = await statusWith(/^orders +topic deleted .* barnabas (.*)$/m);
   expect(await run(...command!.split(" "))).toMatchObject({ code: 0, out: 'Restored topic "orders" with 1 partition and 2 records\n' });
@@ -51,6 +56,18 @@ test("the command in the status restores a deleted topic, which waits for a conf
 test("bucket restore overwrites nothing, and refuses an unknown topic", async () => {
   expect(await run("bucket", "restore", "orders")).toMatchObject({ code: 1, error: expect.stringContaining("--as") });
   expect(await run("bucket", "restore", "unknown")).toMatchObject({ code: 1, error: expect.stringContaining('"unknown"') });
+});
+
+test("lossOfConfirmation() names lost records, also if the bucket cannot be read", async () => {
+  const { services } = cluster.node(1);
+  const lossOf = (contents: object | null, only: string | null) => {
+    const status = { health: { lostTopicCount: 1 }, restores: [], contents } as unknown as BucketStatus;
+    return lossOfConfirmation(services, status, only, { caller: NODE_CALLER, deadline: services.io.deadlines.in("test", 30_000) });
+  };
+  const contents = { deletions: [{ topic: "a", kind: "lost" }, { topic: "b", kind: "records" }] };
+  expect(await lossOf(contents, null)).toContain('lost in topic "a" expire');
+  expect(await lossOf(contents, "b")).toBeNull();
+  expect(await lossOf(null, null)).toContain("lost expire");
 });
 
 test("a node serves all metrics of the bucket", async () => {

@@ -48,7 +48,7 @@ export const COMMANDS: CommandTable = {
     load: async () => (await import("./bucket/mod.ts")).bucketGroup,
   },
   backup: {
-    summary: "copy a running cluster to a directory; list and delete backups",
+    summary: "copy a running cluster to a directory or S3; list and delete backups",
     load: async () => (await import("./backup/mod.ts")).backupCommand,
   },
   restore: { summary: "restore a backup into a cluster", load: async () => (await import("./backup/mod.ts")).restoreCommand },

@@ -141,7 +141,8 @@ async function askNode(api: HttpApi, texts: Map<string, string>, problems: strin
       const { status, text } = await api.send(path);
       // Keep the response of `/readyz` with status 503 too: it contains the reasons why the broker is not ready.
       if (status === 200 || path === "/readyz") return text.slice(0, ANSWER_CHARS_MAX);
-      problems.push(`${path}: the node answers ${status}`);
+      const hasNoBucket = path === "/v1/bucket" && status === 404;
+      if (!hasNoBucket) problems.push(`${path}: the node answers ${status}`);
     } catch (error) {
       problems.push(`${path}: ${causeOf(error)}`);
     }

@@ -137,7 +137,7 @@ function Restores({ restores, restoreCount }: Status) {
       label: "State",
       cell: ({ phase, bytesLeft, problem }) =>
         phase === "unconfirmed"
-          ? "Complete. Retention waits until you confirm"
+          ? `${problem === null ? "Complete" : `Incomplete. ${problem}`}. Retention waits until you confirm`
           : <Name>{problem ?? `Filling${bytesLeft === null ? "" : `, ${formatBytes(bytesLeft)} left`}`}</Name>,
     },
   ];

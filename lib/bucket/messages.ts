@@ -62,7 +62,8 @@ export type TopicEnds = readonly { readonly name: string; readonly topicId: Uuid
 export interface FillFailure {
   readonly topicId: Uuid;
   readonly problem: string;
-  readonly isDamage: boolean;
+  /** `failed`: a retry may succeed. `damaged`: a chunk cannot be read. `skipped`: such a chunk was left out. */
+  readonly kind: "failed" | "damaged" | "skipped";
 }
 
 /** What all nodes learn from the controller after each round. */

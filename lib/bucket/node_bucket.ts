@@ -22,6 +22,8 @@ const LIMITS: BucketLimits = { packBytes: 16 * MIB, smallChunkBytes: MIB, mergeC
 const MESSAGE = { name: "PeerBucket", apiKey: 10_200, request: { url: string, name: string, json: bytes }, result: { json: bytes } };
 const NO_REPORT = "The controller does not report on the bucket. Check that all nodes have the same --bucket, and that a majority runs";
 
+const isOfOperator = (name: keyof Operations): boolean => name === "restoreTopic" || name === "confirm";
+
 export class NodeBucket implements Bucket, Context {
   readonly services: Services;
   readonly store: Store;
@@ -172,8 +174,9 @@ export class NodeBucket implements Bucket, Context {
     const message = { url: this.store.url, name, json: encodeJson(request) };
     const row = await this.#send(node, message, callUntil(io.deadlines.in(`bucket.${name}`, budgetMs)));
     if (row.ok) return done(decodeJson(row.value.json) as ReplyOf<Name>);
-    const advice = row.error === "REQUEST_TIMED_OUT" ? ". Check that it runs, and has the same --bucket" : "";
-    return refused(row.error, `Node ${node}: ${row.message}${advice}`);
+    // A node without a bucket does not know the request.
+    const why = row.message.includes(MESSAGE.name) ? "it does not take part. Check that it runs, and has the same --bucket" : row.message;
+    return refused(row.error, isOfOperator(name) && row.error !== "REQUEST_TIMED_OUT" ? why : `Node ${node}: ${why}`);
   }
 
   #atController<Name extends keyof Operations>(name: Name, request: RequestOf<Name>, deadline: Deadline): Promise<Row<ReplyOf<Name>>> {

@@ -31,7 +31,7 @@ export class OperatorRequests {
     const { manifests } = this.#writer;
     const restores = [...controller.image.topics.values()].flatMap(({ name: topic, topicId, restore }): BucketStatus["restores"] => {
       if (restore?.source) return [{ topic, phase: "filling", ...this.#restorer.progressOf(topicId) }];
-      return restore?.isUnconfirmed ? [{ topic, phase: "unconfirmed", bytesLeft: 0, problem: null }] : [];
+      return restore?.isUnconfirmed ? [{ topic, phase: "unconfirmed", bytesLeft: 0, problem: this.#restorer.skippedIn(topicId) }] : [];
     });
     const contents = manifests && contentsOf(store.url, manifests.catalog);
     return { health, undoMs: undoMs(this.#context), contents, restores, verification: this.#verification };

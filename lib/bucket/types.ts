@@ -87,7 +87,7 @@ export interface TopicRestoreStatus {
   readonly phase: "filling" | "unconfirmed";
   /** Bytes that are still to be downloaded. Null if that is not known yet. */
   readonly bytesLeft: number | null;
-  /** Why the restore makes no progress, with advice. */
+  /** Why the restore makes no progress, with advice. After the filling, some of the records that it has left out. */
   readonly problem: string | null;
 }
 

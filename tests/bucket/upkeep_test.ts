@@ -164,3 +164,18 @@ test("small chunks are merged", async () => {
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d", "4:e"]);
 });
+
+test("a topic that is restored without a damaged pack is reported as incomplete", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({ "bucket.restore.skip.damaged": "true" }, topicsOf("orders"));
+  for (const value of "ab") {
+    await write(cluster, "orders", value);
+    await copyAll(cluster);
+  }
+  await using admin = await adminOf(cluster);
+  await admin.deleteTopics(["orders"]);
+  rmSync(bucket.files("packs")[0]!);
+  await restoreTopic(cluster, { topic: "orders", as: "orders" });
+  expect((await statusOf(cluster)).restores).toMatchObject([{ phase: "unconfirmed", problem: expect.stringContaining("offsets 0 to 0") }]);
+  expect(await read(cluster, "orders")).toEqual(["1:b"]);
+});

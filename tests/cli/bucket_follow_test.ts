@@ -33,3 +33,9 @@ test("bucket restore names a problem once, outlasts an election, and fails if th
   );
   expect(ended).toEqual({ code: 1, out: "", error: "Waiting. The bucket is down\nError: There is no topic\n" });
 });
+
+test("bucket restore fails if records were left out", async () => {
+  const filled = { health: {}, restores: [{ phase: "unconfirmed", bytesLeft: 0, problem: "Cannot restore the offsets 0 to 9" }] };
+  const { code, error } = await run([{ topic: "a" }, filled, { partitionCount: 1, recordCount: 5 }], "restore", "a");
+  expect([code, error]).toEqual([1, expect.stringContaining("The topic is incomplete. Cannot restore the offsets 0 to 9")]);
+});

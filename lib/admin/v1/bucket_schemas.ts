@@ -79,7 +79,7 @@ const Restore = z.object({
   topic,
   phase: field(z.enum(["filling", "unconfirmed"]), "Clients cannot use a topic while it is `filling`", "filling"),
   bytesLeft: field(z.int().min(0).nullable(), "Bytes that are still to be downloaded; null if unknown", 4096),
-  problem: reason("Why the restore makes no progress; null otherwise"),
+  problem: reason("Why the restore makes no progress, or which records it has left out; null otherwise"),
 });
 
 export const BucketStatus = z.object({

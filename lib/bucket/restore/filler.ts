@@ -15,7 +15,7 @@ const COMMIT_MS = 30_000;
 const UNCOMMITTED_BYTES_MAX = 4 * 1024 * 1024;
 const NOTHING: ChunkContent = { batches: new Uint8Array(0), trailer: { aborted: [] } };
 
-/** Returns one failure for each topic that has any. The caller learns the progress from the ends of the logs. */
+/** Returns the first failure of each topic and kind. The caller learns the progress from the ends of the logs. */
 export async function fill(
   context: Context,
   { steps, topicEnds, skipsDamaged, budgetMs }: RequestOf<"fill">,
@@ -24,15 +24,22 @@ export async function fill(
   const endsAt = io.clock.mono() + budgetMs;
   const filler = new Filler(context, topicEnds && new RestoredEnds(topicEnds));
   const failures = new Map<string, FillFailure>();
+  const report = ({ topicId }: FillPiece, kind: FillFailure["kind"], problem: string) => {
+    if (!failures.has(`${topicId} ${kind}`)) failures.set(`${topicId} ${kind}`, { topicId, kind, problem });
+  };
+  const skip = (piece: FillPiece): ChunkContent => {
+    const damage = damageOf(context, piece);
+    if (!skipsDamaged) throw new BucketUnusable(`${damage}. ${SKIP_ADVICE}`);
+    log("error", "The restore leaves out records", { damage });
+    report(piece, "skipped", damage);
+    return NOTHING;
+  };
   for await (const [pieces, contentOf] of readingAhead(steps, PACKS_IN_MEMORY, (pieces) => download(context, pieces))) {
     for (const piece of pieces) {
       try {
-        await filler.add(piece, () => contentOf(piece) ?? skip(context, piece, skipsDamaged));
+        await filler.add(piece, () => contentOf(piece) ?? skip(piece));
       } catch (error) {
-        const failure = { topicId: piece.topicId, problem: problemOf(io, error), isDamage: error instanceof BucketUnusable };
-        if (!failures.has(piece.topicId) || failure.isDamage && !failures.get(piece.topicId)!.isDamage) {
-          failures.set(piece.topicId, failure);
-        }
+        report(piece, error instanceof BucketUnusable ? "damaged" : "failed", problemOf(io, error));
       }
     }
     if (context.isClosed || io.clock.mono() >= endsAt) break;
@@ -51,13 +58,10 @@ async function download({ store }: Context, pieces: readonly FillPiece[]): Promi
   return ({ chunk }) => span && decodeChunk(chunk!, span.subarray(chunk!.position - first, chunk!.position - first + chunk!.bytes));
 }
 
-function skip({ services }: Context, { topicId, partition, chunk }: FillPiece, skipsDamaged: boolean): ChunkContent {
+function damageOf({ services }: Context, { topicId, partition, chunk }: FillPiece): string {
   const { pack, baseOffset, endOffset } = chunk!;
   const name = `${services.controller.image.topicById(topicId)?.name}-${partition}`;
-  const damage = `Cannot restore the offsets ${baseOffset} to ${endOffset - 1} of "${name}": "${packKey(pack)}" is damaged or missing`;
-  if (!skipsDamaged) throw new BucketUnusable(`${damage}. ${SKIP_ADVICE}`);
-  log("error", "The restore leaves out records", { damage });
-  return NOTHING;
+  return `Cannot restore the offsets ${baseOffset} to ${endOffset - 1} of "${name}": "${packKey(pack)}" is damaged or missing`;
 }
 
 class Filler {

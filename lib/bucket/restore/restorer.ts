@@ -38,6 +38,8 @@ export class Restorer {
   readonly #context: Context;
   readonly #progress = new Map<Uuid, Progress>();
   readonly #catalogs = new Map<number, Catalog>();
+  /** Describes records that a restored topic lacks, until it is confirmed. Another controller has only the log lines. */
+  readonly #skipped = new Map<Uuid, string>();
   #hasMetadata = false;
   #problem: string | null = null;
   #pauseMs = RETRY_MS.min;
@@ -54,6 +56,10 @@ export class Restorer {
   progressOf(topicId: Uuid): Pick<Progress, "bytesLeft" | "problem"> {
     const { bytesLeft = null, problem = null } = this.#progress.get(topicId) ?? {};
     return { bytesLeft, problem: problem ?? this.#problem };
+  }
+
+  skippedIn(topicId: Uuid): string | null {
+    return this.#skipped.get(topicId) ?? null;
   }
 
   get #deadline() {
@@ -76,6 +82,7 @@ export class Restorer {
     }
     if (isDone) {
       for (const cache of [this.#progress, this.#catalogs]) cache.clear();
+      for (const topicId of this.#skipped.keys()) if (!controller.image.topicById(topicId)?.restore) this.#skipped.delete(topicId);
       this.#pauseMs = RETRY_MS.min;
       return Infinity;
     }
@@ -187,10 +194,14 @@ export class Restorer {
       const request = { steps: fillSteps(ofLeader), topicEnds, skipsDamaged: settings.bucketRestoreSkipDamaged, budgetMs: FILL_MS };
       return this.#context.call(leader, "fill", request, FILL_MS + FINISH_MS);
     }));
-    for (const { topicId, problem, isDamage } of replies.flatMap(valueOf)) {
-      this.#progress.get(topicId)!.problem = problem;
-      if (isDamage && bucket?.isRestoring) throw new BucketUnusable(problem);
+    for (const { topicId, kind, problem } of replies.flatMap((row) => row.ok ? row.value : [])) {
+      const progress = this.#progress.get(topicId)!;
+      if (kind === "skipped") this.#skipped.set(topicId, problem);
+      else if (kind === "failed") progress.problem ??= problem;
+      else if (bucket?.isRestoring) throw new BucketUnusable(problem);
+      else progress.problem = problem;
     }
+    for (const row of replies) valueOf(row);
   }
 
   /** Gives restored topics their former number of replicas, as far as the cluster has brokers. */

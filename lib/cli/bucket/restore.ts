@@ -2,6 +2,7 @@
 import type { Responses } from "../../admin/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
+import { CommandFailed } from "../framework/exit.ts";
 import { visible } from "../framework/output.ts";
 import { counted } from "../framework/values.ts";
 import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
@@ -30,7 +31,7 @@ the cluster continues: to cancel, delete the new topic. For a whole cluster, use
     const topic = flags.as ?? args.topic;
     const body = { topic: args.topic, as: topic, topicId: flags.id ?? undefined, withDeletedRecords: flags["deleted-records"] };
     await api.json<Responses.StartedBucketRestore>("/v1/bucket/restores", "topic", { method: "POST", body });
-    await whileFilling(context, api, topic);
+    const skipped = await whileFilling(context, api, topic);
     // Fails if the restore has ended because the topic was deleted, or if the status hides the topic from this user.
     const { partitionCount, recordCount } = await api.json<Responses.Topic>(`/v1/topics/${topic}`, "partitionCount");
     const records = recordCount === null ? "" : ` and ${counted(recordCount, "record")}`;
@@ -39,15 +40,17 @@ the cluster continues: to cancel, delete the new topic. For a whole cluster, use
       () => `Restored topic "${topic}" with ${counted(partitionCount, "partition")}${records}\n`,
     );
     context.out.note(`Its retention and compaction wait. Check the records, and then run "barnabas bucket confirm ${topic}"`);
+    if (skipped !== null) throw new CommandFailed(`The topic is incomplete. ${visible(skipped)}. The logs of the nodes list all such gaps`);
   },
 });
 
-async function whileFilling(context: Context, api: HttpApi, topic: string): Promise<void> {
+/** Returns which records were left out, or null. */
+async function whileFilling(context: Context, api: HttpApi, topic: string): Promise<string | null> {
   using progress = new ByteProgress(context, "Restoring");
   let totalBytes = 0;
   let lastProblem: string | null = null;
   for await (const { restores: [restore] } of follow(context, api, topic)) {
-    if (restore?.phase !== "filling") return;
+    if (restore?.phase !== "filling") return restore?.problem ?? null;
     const { bytesLeft, problem } = restore;
     if (problem !== null && problem !== lastProblem) {
       progress[Symbol.dispose]();
@@ -58,6 +61,7 @@ async function whileFilling(context: Context, api: HttpApi, topic: string): Prom
     totalBytes = Math.max(totalBytes, bytesLeft);
     progress.show(totalBytes - bytesLeft, totalBytes);
   }
+  return null;
 }
 
 export const confirm = command({

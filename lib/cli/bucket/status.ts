@@ -112,7 +112,9 @@ function restoresText(out: Output, { restores, restoreCount }: Status): string {
     restores.map(({ topic, phase, bytesLeft, problem }) => [
       topic,
       phase === "unconfirmed"
-        ? 'complete. Retention and compaction wait for "barnabas bucket confirm"'
+        ? `${
+          problem === null ? "complete" : `incomplete. ${visible(problem)}`
+        }. Retention and compaction wait for "barnabas bucket confirm"`
         : `filling${bytesLeft === null ? "" : `, ${sizeText(bytesLeft)} left`}${problem === null ? "" : `. ${visible(problem)}`}`,
     ]),
   );

@@ -100,3 +100,13 @@ test.each(
   expect(copy.catalog.deletions).toMatchObject([{ kind, manifestNumber: 2 }]);
   expect(copy.ranges).toBe(ranges);
 });
+
+test("oldRanges() replaces the purged chunks of a large log from the end, if its leader is less compacted", () => {
+  const purged = { bytes: 2_000, cleanedTo: 50, purgeOffset: 50 };
+  const copy = new Copy(...[0, 10, 20, 30, 40].map((offset): Part => [offset, offset + 10, purged]));
+  for (const [from, end] of [[30, 50], [10, 30], [0, 10]] as const) {
+    expect(oldRanges(copy.state, logOf(50), (pack) => pack === "p1", RULES)).toEqual([{ from, end }]);
+    copy.upload([[from, end, { bytes: 2_000 }]], false);
+  }
+  expect(copy.ranges).toBe("0-10@p8 10-30@p7 30-50@p6");
+});

@@ -68,7 +68,18 @@ export function oldRanges(
   const purgedTo = chunks.reduce((max, { purgeOffset }) => Math.max(max, purgeOffset), log.purgeOffset);
   if (wanted[0]!.baseOffset >= purgedTo) return joined(wanted.map(rangeOf));
   const chosen = new Set(wanted);
-  return joined(chunks.filter((chunk) => chosen.has(chunk) || differsInCompaction(chunk, log)).map(rangeOf));
+  const needed = chunks.filter((chunk) => chosen.has(chunk) || differsInCompaction(chunk, log));
+  return joined(needed.slice(firstOfRound(needed, log, rules)).map(rangeOf));
+}
+
+/**
+ * The chunks of a less compacted log, such as a restored one, are accepted only when they have replaced all later purged ones. So these are
+ * replaced from the end, in parts that one round can upload.
+ */
+function firstOfRound(chunks: readonly Chunk[], log: LogState, { smallChunkBytes, mergeCount }: MergeRules): number {
+  let [first, bytes] = [chunks.findLastIndex((chunk) => purgedIn(chunk) > log.cleanedTo), 0];
+  while (first > 0 && (bytes += chunks[first]!.bytes) < smallChunkBytes * mergeCount) first--;
+  return Math.max(0, first);
 }
 
 /** Finds the small chunks at the end of which none has more than a quarter of their size. So each record is merged only a few times. */

@@ -110,3 +110,12 @@ test("oldRanges() replaces the purged chunks of a large log from the end, if its
   }
   expect(copy.ranges).toBe("0-10@p8 10-30@p7 30-50@p6");
 });
+
+test("the confirmation of a loss keeps the later deletion of the topic", () => {
+  const copy = new Copy([0, 10]).round((draft) => followLog(draft, logOf(5))).upload([[0, 5]]);
+  copy.round((draft) => {
+    draft.noteDeletion(copy.catalog.topics.get(key.topicId)!.metadata, "topic");
+    draft.add({ type: "topicRemoved", topicId: key.topicId });
+  }).round((draft) => draft.add({ type: "lossConfirmed", topicId: key.topicId }));
+  expect(copy.catalog.deletions).toMatchObject([{ kind: "topic", manifestNumber: 4 }]);
+});

@@ -158,7 +158,9 @@ export class Catalog {
     const lost = this.#deletions.get(`${topicId} lost`);
     if (lost === undefined) return;
     this.#deletions.delete(`${topicId} lost`);
-    this.apply({ type: "deletion", deletion: { ...lost, kind: this.#topics.has(topicId) ? "records" : "topic" } });
+    const kind = this.#topics.has(topicId) ? "records" : "topic";
+    const isLatest = lost.manifestNumber > (this.#deletions.get(`${topicId} ${kind}`)?.manifestNumber ?? -1);
+    if (isLatest) this.apply({ type: "deletion", deletion: { ...lost, kind } });
   }
 
   #expire(snapshotNumber: number): void {

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { Catalog, Draft } from "../../lib/bucket/catalog/catalog.ts";
 import type { Chunk } from "../../lib/bucket/catalog/types.ts";
 import type { LogState } from "../../lib/bucket/messages.ts";
+import { fillSteps } from "../../lib/bucket/restore/plan.ts";
 import { accept, duePacks, followLog, newRanges, oldRanges } from "../../lib/bucket/upload/plan.ts";
 import type { Uuid } from "../../lib/protocol/mod.ts";
 
@@ -118,4 +119,11 @@ test("the confirmation of a loss keeps the later deletion of the topic", () => {
     draft.add({ type: "topicRemoved", topicId: key.topicId });
   }).round((draft) => draft.add({ type: "lossConfirmed", topicId: key.topicId }));
   expect(copy.catalog.deletions).toMatchObject([{ kind: "topic", manifestNumber: 4 }]);
+});
+
+test.each([0, 1, 2])("fillSteps() limits a request for many partitions with %d chunks each", (count) => {
+  const { chunks } = new Copy([0, 10], [10, 20]).state;
+  const source = { startOffset: 5, chunks: chunks.slice(0, count) };
+  const all = Array.from({ length: 12_000 }, (_, partition) => ({ log: logOf(0, { partition, endOffset: 0 }), source }));
+  expect(fillSteps(all).flat().length).toBe(10_000);
 });

@@ -5,6 +5,8 @@ import type { FillPiece, LogState } from "../messages.ts";
 import type { PartitionSource } from "./source.ts";
 
 const STEPS_MAX = 32;
+/** Keeps a request at a few megabytes, although each pack may have a chunk of each partition. */
+const PIECES_MAX = 10_000;
 
 export interface Filling {
   readonly log: LogState;
@@ -23,15 +25,15 @@ export function fillSteps(all: readonly Filling[]): readonly (readonly FillPiece
     const chunk = source.chunks[at] ?? null;
     return { topicId, partition, after, chunk, endOffset: chunk?.endOffset ?? sourceEnd(source), startOffset: source.startOffset };
   };
-  const withoutChunks = cursors.filter(({ source, at }) => at === source.chunks.length).map(pieceOf);
+  const withoutChunks = cursors.filter(({ source, at }) => at === source.chunks.length).slice(0, PIECES_MAX).map(pieceOf);
   const steps = withoutChunks.length > 0 ? [withoutChunks] : [];
-  while (steps.length < STEPS_MAX) {
+  for (let room = PIECES_MAX - withoutChunks.length; room > 0 && steps.length < STEPS_MAX; room -= steps.at(-1)!.length) {
     const next = cursors.flatMap(({ source, at }) => source.chunks[at]?.pack ?? []);
     if (next.length === 0) break;
     const oldest = next.reduce((first, name) => name < first ? name : first);
     const pieces: FillPiece[] = [];
     for (const cursor of cursors) {
-      for (; cursor.source.chunks[cursor.at]?.pack === oldest; cursor.at++) {
+      for (; pieces.length < room && cursor.source.chunks[cursor.at]?.pack === oldest; cursor.at++) {
         pieces.push(pieceOf(cursor));
         cursor.after = pieces.at(-1)!.endOffset;
       }

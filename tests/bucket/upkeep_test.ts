@@ -179,3 +179,20 @@ test("a topic that is restored without a damaged pack is reported as incomplete"
   expect((await statusOf(cluster)).restores).toMatchObject([{ phase: "unconfirmed", problem: expect.stringContaining("offsets 0 to 0") }]);
   expect(await read(cluster, "orders")).toEqual(["1:b"]);
 });
+
+test("a restore that a damaged pack has stopped does not hold up another one", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { ...topicsOf("orders", "users"), tuningOf: () => ({ bucket: { mergeCount: 100 } }) });
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  for (const topic of [...Array<string>(33).fill("orders"), "users"]) {
+    await producer.send({ topic, value: "a" });
+    await copyAll(cluster);
+  }
+  rmSync(bucket.files("packs")[1]!);
+  valueOf(
+    await bucketOf(cluster).restoreTopic({ topic: "orders", as: "stuck", topicId: null, withDeletedRecords: true }, deadlineOf(cluster)),
+  );
+  while (!(await statusOf(cluster)).restores[0]!.problem?.includes("is damaged")) await round(cluster);
+  await restoreTopic(cluster, { topic: "users", as: "found" });
+  expect((await statusOf(cluster)).restores.find(({ topic }) => topic === "stuck")!.problem).toContain("is damaged or missing");
+});

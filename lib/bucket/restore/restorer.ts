@@ -23,12 +23,16 @@ const FILL_MS = 5_000;
 /** How long a restore waits for the other brokers of a new cluster, so that they get their share of the partitions. */
 const BROKERS_MS = 30_000;
 const PROGRESS_MS = 10_000;
+/** The pause of a topic with a damaged chunk. Its attempts download packs in vain, and take the turns of other topics. */
+const DAMAGED_MS = 60_000;
 const NO_RECORDS: PartitionSource = { startOffset: 0, chunks: [] };
 
 interface Progress {
   source: readonly PartitionSource[] | null;
   bytesLeft: number | null;
   problem: string | null;
+  /** Monotonic time. */
+  pausedUntil?: number;
 }
 
 export class Restorer {
@@ -163,11 +167,13 @@ export class Restorer {
   }
 
   async #fill(topics: readonly TopicImage[]): Promise<void> {
-    const { controller, settings } = this.#context.services;
+    const { io, controller, settings } = this.#context.services;
     const sources = new Map<TopicImage, readonly PartitionSource[]>();
     for (const topic of topics) {
       const source = await this.#sourceOf(topic);
-      if (source !== null) sources.set(topic, source);
+      const isPaused = !settings.bucketRestoreSkipDamaged &&
+        io.clock.mono() < (this.#progress.get(topic.topicId)!.pausedUntil ?? -Infinity);
+      if (source !== null && !isPaused) sources.set(topic, source);
     }
     const logs = await surveyLogs(this.#context, topics.map(({ topicId }) => topicId));
     this.#filled = [...logs.byKey.values()].reduce((sum, { endOffset, startOffset }) => sum + endOffset + startOffset, 0);
@@ -199,7 +205,7 @@ export class Restorer {
       if (kind === "skipped") this.#skipped.set(topicId, problem);
       else if (kind === "failed") progress.problem ??= problem;
       else if (bucket?.isRestoring) throw new BucketUnusable(problem);
-      else progress.problem = problem;
+      else Object.assign(progress, { problem, pausedUntil: io.clock.mono() + DAMAGED_MS });
     }
     for (const row of replies) valueOf(row);
   }

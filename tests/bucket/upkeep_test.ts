@@ -1,6 +1,7 @@
 /** A running cluster and its bucket: requests, failovers, repairs, undoing deletions, and expiry. */
 import { expect, test } from "bun:test";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { callUntil } from "../../lib/broker/mod.ts";
 import { Producer } from "../../lib/connect.ts";
 import type { TestCluster } from "../support/cluster.ts";
 import { adminOf, bucketOf, copyAll, deadlineOf, read, restoreTopic, round, statusOf, useBuckets, valueOf, write } from "./clusters.ts";
@@ -180,7 +181,7 @@ test("a topic that is restored without a damaged pack is reported as incomplete"
   expect(await read(cluster, "orders")).toEqual(["1:b"]);
 });
 
-test("a restore that a damaged pack has stopped does not hold up another one", async () => {
+test("a restore that a damaged pack has stopped is hidden from share groups, and does not hold up another one", async () => {
   const bucket = newBucket();
   await using cluster = await bucket.start({}, { ...topicsOf("orders", "users"), tuningOf: () => ({ bucket: { mergeCount: 100 } }) });
   await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
@@ -193,6 +194,10 @@ test("a restore that a damaged pack has stopped does not hold up another one", a
     await bucketOf(cluster).restoreTopic({ topic: "orders", as: "stuck", topicId: null, withDeletedRecords: true }, deadlineOf(cluster)),
   );
   while (!(await statusOf(cluster)).restores[0]!.problem?.includes("is damaged")) await round(cluster);
+  const { shares, controller } = cluster.node(1).services;
+  const partitions = [{ topicId: controller.image.topics.get("stuck")!.topicId, partition: 0 }];
+  const request = { groupId: "g", memberId: "m", partitions, forwards: false, isRecordLimit: true, maxRecords: 1, maxBytes: 1, waitMs: 0 };
+  expect(await shares.receive(request, callUntil(deadlineOf(cluster)))).toMatchObject([{ error: "NOT_LEADER_OR_FOLLOWER" }]);
   await restoreTopic(cluster, { topic: "users", as: "found" });
   expect((await statusOf(cluster)).restores.find(({ topic }) => topic === "stuck")!.problem).toContain("is damaged or missing");
 });

@@ -201,3 +201,21 @@ test("a restore that a damaged pack has stopped is hidden from share groups, and
   await restoreTopic(cluster, { topic: "users", as: "found" });
   expect((await statusOf(cluster)).restores.find(({ topic }) => topic === "stuck")!.problem).toContain("is damaged or missing");
 });
+
+test("after the confirmation of a loss, an undo finds the records that were written since", async () => {
+  await using cluster = await newBucket().start({}, topicsOf("orders"));
+  await cluster.stop(1);
+  const putBack = await cluster.copyDisk(1);
+  await cluster.start(1);
+  await write(cluster, "orders", "lost");
+  await cluster.stop(1);
+  putBack();
+  await cluster.start(1);
+  await write(cluster, "orders", "a", "b");
+  await copyAll(cluster);
+  valueOf(await bucketOf(cluster).confirm("orders", deadlineOf(cluster)));
+  await using admin = await adminOf(cluster);
+  await admin.deleteRecords([{ topic: "orders", partition: 0, offset: 2 }]);
+  await restoreTopic(cluster, { topic: "orders", as: "found" });
+  expect(await read(cluster, "found")).toEqual(["0:a", "1:b"]);
+});

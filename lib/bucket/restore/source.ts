@@ -32,8 +32,13 @@ export async function sourceOf(
   return found;
 }
 
-/** Collects the chunks of all manifests that have not expired. Where a log has lost records, keeps those from before that loss. */
-async function allRecords(store: Store, { header, packs }: Catalog, topicId: Uuid): Promise<readonly PartitionSource[] | undefined> {
+/**
+ * Collects the chunks of all manifests that have not expired. Where a log has lost records, keeps those from before the loss until it is
+ * confirmed, and then those from after it.
+ */
+async function allRecords(store: Store, catalog: Catalog, topicId: Uuid): Promise<readonly PartitionSource[] | undefined> {
+  const { header, packs, deletions } = catalog;
+  const hasLoss = deletions.some(({ kind, metadata }) => kind === "lost" && metadata.topicId === topicId);
   const partitions = new Map<number, { history: number; readonly chunks: Map<string, Chunk> }>();
   /** The current history of each partition. */
   const histories = new Map<number, number>();
@@ -45,7 +50,8 @@ async function allRecords(store: Store, { header, packs }: Catalog, topicId: Uui
     if (change.type !== "reset" && change.type !== "chunk" || change.topicId !== topicId) return;
     if (change.type === "reset") return void histories.set(change.partition, change.history);
     const [{ chunk, partition }, history] = [change, histories.get(change.partition) ?? 0];
-    if (!partitions.has(partition)) partitions.set(partition, { history, chunks: new Map() });
+    const known = partitions.get(partition);
+    if (known === undefined || known.history !== history && !hasLoss) partitions.set(partition, { history, chunks: new Map() });
     const [found, key] = [partitions.get(partition)!, `${chunk.pack} ${chunk.position}`];
     if (found.history === history && !found.chunks.has(key) && packs.has(chunk.pack)) found.chunks.set(key, chunk);
   };

@@ -219,3 +219,13 @@ test("after the confirmation of a loss, an undo finds the records that were writ
   await restoreTopic(cluster, { topic: "orders", as: "found" });
   expect(await read(cluster, "found")).toEqual(["0:a", "1:b"]);
 });
+
+test("an undo keeps the offsets of a partition whose records have expired", async () => {
+  await using cluster = await newBucket().start({}, topicsOf("orders"));
+  await write(cluster, "orders", "a");
+  await using admin = await adminOf(cluster);
+  await admin.deleteRecords([{ topic: "orders", partition: 0, offset: 1 }]);
+  await restoreTopic(cluster, { topic: "orders", as: "found" });
+  await write(cluster, "found", "b");
+  expect((await read(cluster, "found")).at(-1)).toBe("1:b");
+});

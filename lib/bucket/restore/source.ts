@@ -64,7 +64,7 @@ async function allRecords(store: Store, catalog: Catalog, topicId: Uuid): Promis
   if (partitionCount === 0) return undefined;
   return Array.from({ length: partitionCount }, (_, partition) => {
     const chunks = cover([...partitions.get(partition)?.chunks.values() ?? []], packs);
-    return { startOffset: chunks[0]?.baseOffset ?? 0, chunks };
+    return { startOffset: chunks[0]?.baseOffset ?? catalog.copyOf({ topicId, partition })?.startOffset ?? 0, chunks };
   });
 }
 

@@ -1,5 +1,6 @@
-/** Brings the metadata in the catalog up to date with that of the cluster. Pure. */
+/** Brings the metadata in the catalog up to date with that of the cluster. */
 import type { EffectiveSettings } from "../../config/mod.ts";
+import { type Io, nextTurn } from "../../io/mod.ts";
 import { TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { type MetadataImage, QUOTA_KEYS, SCRAM_MECHANISMS, targetReplicas, type TopicImage, VERSION_FEATURE } from "../../state/mod.ts";
 import type { Draft } from "./catalog.ts";
@@ -7,6 +8,8 @@ import { endOf, type Entry, hasRecords, type Settings, type TopicMetadata } from
 
 /** Settings that fit only the nodes of one cluster, or only one restore. */
 const NOT_COPIED = /\.throttled\.(replicas|rate)$|^controller\.quorum\.size$|^bucket\.restore\./;
+
+const ENTRIES_PER_TURN = 5_000;
 
 /** A restore ends all transactions, and a topic that is being filled has only records from the bucket. */
 const isCopied = ({ name, restore }: TopicImage): boolean => name !== TRANSACTIONS_TOPIC && !restore?.source;
@@ -55,9 +58,11 @@ function settingsOf(values: EffectiveSettings): Settings {
   return Object.fromEntries(copied.sort(([a], [b]) => a < b ? -1 : 1));
 }
 
-export function updateEntries(draft: Draft, image: MetadataImage, cleanupDefaults: EffectiveSettings): void {
+/** Reads the image before it waits for the first time. */
+export async function updateEntries(io: Io, draft: Draft, image: MetadataImage, cleanupDefaults: EffectiveSettings): Promise<void> {
   const stale = new Set(draft.catalog.entries.keys());
-  for (const [parts, entry] of entriesOf(image, cleanupDefaults)) {
+  for (const [at, [parts, entry]] of [...entriesOf(image, cleanupDefaults)].entries()) {
+    if ((at + 1) % ENTRIES_PER_TURN === 0) await nextTurn(io);
     const key = JSON.stringify([entry.type, ...parts]);
     stale.delete(key);
     if (!isEqual(entry, draft.catalog.entries.get(key))) draft.add({ type: "entry", key, entry });

@@ -1,5 +1,5 @@
 /** Downloads chunks, and appends them to the logs that this node leads. Followers copy them like any other records. */
-import type { Deadline } from "../../io/mod.ts";
+import { type Deadline, nextTurn } from "../../io/mod.ts";
 import { baseOffsetOf, type KafkaErrorName, OFFSETS_TOPIC } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { type Context, log, PACKS_IN_MEMORY } from "../context.ts";
@@ -13,6 +13,8 @@ import { RestoredEnds } from "./group_offsets.ts";
 const COMMIT_MS = 30_000;
 /** Size of the appends after which the filler waits for their commit. */
 const UNCOMMITTED_BYTES_MAX = 4 * 1024 * 1024;
+/** Number of chunks after which other work gets a turn. A pack may have one for each partition. */
+const PIECES_PER_TURN = 100;
 const NOTHING: ChunkContent = { batches: new Uint8Array(0), trailer: { aborted: [] } };
 
 /** Returns the first failure of each topic and kind. The caller learns the progress from the ends of the logs. */
@@ -35,7 +37,8 @@ export async function fill(
     return NOTHING;
   };
   for await (const [pieces, contentOf] of readingAhead(steps, PACKS_IN_MEMORY, (pieces) => download(context, pieces))) {
-    for (const piece of pieces) {
+    for (const [at, piece] of pieces.entries()) {
+      if ((at + 1) % PIECES_PER_TURN === 0) await nextTurn(io);
       try {
         await filler.add(piece, () => contentOf(piece) ?? skip(piece));
       } catch (error) {

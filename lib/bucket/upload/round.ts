@@ -93,9 +93,9 @@ export class Round {
 
     const { image } = controller;
     if (image.index !== this.#memory.metadataIndex) {
-      updateTopics(draft, image);
-      updateEntries(draft, image, cleanupDefaults(nodeSettings));
       this.#memory.metadataIndex = image.index;
+      updateTopics(draft, image);
+      await updateEntries(context.services.io, draft, image, cleanupDefaults(nodeSettings));
     }
     const found = { offsets: [] as LedLog[], records: [] as LedLog[], isComplete: true };
     for (const { metadata } of draft.catalog.topics.values()) {

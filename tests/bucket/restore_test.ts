@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { Consumer, Producer } from "../../lib/connect.ts";
 import { peerAddressOf } from "../support/cluster.ts";
+import { copyFolder } from "../support/files.ts";
 import { adminOf, bucketOf, copyAll, deadlineOf, destroy, read, round, statusOf, useBuckets, valueOf, write } from "./clusters.ts";
 
 const newBucket = useBuckets();
@@ -122,6 +123,27 @@ test("a restore fences the old cluster, which goes on serving clients", async ()
   await copyAll(cluster);
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toEqual(["0:shared", "1:of the new one"]);
+});
+
+test("of two clusters with copies of the same disk, only one goes on writing to the bucket", async () => {
+  const bucket = newBucket();
+  await using old = await bucket.start({}, withOrders);
+  await copyAll(old);
+  await old.stop(1);
+  await using twin = await newBucket().start();
+  await twin.stop(1);
+  twin.replaceDisk(1);
+  await copyFolder(old.disk(1), twin.disk(1), "");
+  await old.start(1);
+  await copyAll(old);
+  await twin.start(1, { "bucket.url": bucket.url });
+  await write(twin, "orders", "of the twin");
+  await copyAll(twin);
+  await write(old, "orders", "of the old one");
+  expect([await round(old), await round(old)]).toEqual([false, false]);
+  expect(bucketOf(old).health).toMatchObject({ state: "fenced", problem: expect.stringContaining("a copy of these data directories") });
+  await write(twin, "orders", "more");
+  expect(await round(twin)).toBe(true);
 });
 
 test("a copy leaves the bucket untouched, also after a restart without the flag", async () => {

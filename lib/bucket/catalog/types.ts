@@ -122,4 +122,6 @@ export interface ManifestHeader {
   readonly atMs: number;
   readonly ownerId: Uuid;
   readonly clusterId: Uuid;
+  /** The Raft term of the controller, and a random id of its process. Absent in the manifest with which a restore takes over. */
+  readonly writer?: { readonly term: number; readonly id: Uuid };
 }

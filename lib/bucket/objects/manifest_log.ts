@@ -9,7 +9,7 @@ import type { Loaded } from "./load.ts";
 import { encodeManifest } from "./manifest.ts";
 import type { Store } from "./store.ts";
 
-export type Author = Pick<ManifestHeader, "ownerId" | "clusterId">;
+export type Author = Pick<ManifestHeader, "ownerId" | "clusterId" | "writer">;
 
 export class ManifestLog {
   readonly catalog: Catalog;

@@ -7,7 +7,7 @@ import { problemOf, StepFailed } from "../errors.ts";
 import { Loop } from "../loop.ts";
 import type { Report } from "../messages.ts";
 import type { Damage } from "../objects/inspect.ts";
-import { loadCatalog } from "../objects/load.ts";
+import { loadCatalog, type Loaded } from "../objects/load.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
 import { Round, RoundMemory } from "./round.ts";
@@ -38,7 +38,10 @@ export class Writer {
   readonly loop: Loop;
   readonly #context: Context;
   readonly #onReport: (report: Report) => void;
+  readonly #id: Uuid;
   #session: Session | null = null;
+  /** The latest manifest at the time when this node first read the bucket in a term. */
+  #found = { term: -1, lastNumber: 0 };
   /** Monotonic time at which the last complete round began. */
   #completeAt: number | null = null;
   #fencedProblem: string | null = null;
@@ -51,6 +54,7 @@ export class Writer {
   constructor(context: Context, onReport: (report: Report) => void) {
     this.#context = context;
     this.#onReport = onReport;
+    this.#id = newOwnerId(context);
     this.loop = new Loop(context.services.io, () => this.#step());
   }
 
@@ -114,6 +118,7 @@ export class Writer {
           "no longer copied. Stop this cluster, or restart its nodes with another --bucket",
       );
     }
+    this.#refuseTwin(loaded, term);
     if (!isKnown) {
       const ownerId = expected?.ownerId ?? newOwnerId(this.#context);
       const next = { url: store.url, ownerId, isReadOnly: false, isRestoring: false, restoredManifest: 0 };
@@ -124,8 +129,23 @@ export class Writer {
     if (isKnown && loaded.lastNumber === 0) log("warn", "The bucket is empty. Everything is uploaded again", { url: store.url });
     if (loaded.damaged !== null) log("warn", "A manifest is damaged. All later changes are uploaded again", { number: loaded.damaged });
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
-    const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId });
+    const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId, writer: { term, id: this.#id } });
     return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweepProblem: null };
+  }
+
+  /**
+   * A cluster that runs on a copy of the disks has the same owner id. Within one cluster, only controllers of earlier terms can write
+   * beside this one. Call this after catching up, so that a former controller knows of the later term. @throws {StepFailed}
+   */
+  #refuseTwin({ latest, lastNumber }: Loaded, term: number): void {
+    const { services: { controller }, store } = this.#context;
+    if (this.#found.term !== term) this.#found = { term, lastNumber };
+    const writer = lastNumber > this.#found.lastNumber ? latest?.writer : undefined;
+    if (writer === undefined || writer.id === this.#id || writer.term < term || controller.quorum().term !== term) return;
+    throw new StepFailed(
+      this.#fencedProblem = `Another cluster with a copy of these data directories writes to "${store.url}", so this one is no longer ` +
+        "copied. Stop that cluster or give it another --bucket, and then restart the nodes of this one",
+    );
   }
 
   async #copy(session: Session): Promise<Round> {

@@ -20,6 +20,8 @@ export interface BucketLimits {
   readonly mergeCount: number;
   /** Number of manifests between two snapshots. */
   readonly deltasMax: number;
+  /** Longest time between two listings of a small bucket. Only they show that it was emptied. */
+  readonly sweepMs: number;
 }
 
 export interface Context {

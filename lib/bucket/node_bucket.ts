@@ -18,7 +18,7 @@ import { upload } from "./upload/uploader.ts";
 import { Writer } from "./upload/writer.ts";
 
 const MIB = 1024 * 1024;
-const LIMITS: BucketLimits = { packBytes: 16 * MIB, smallChunkBytes: MIB, mergeCount: 32, deltasMax: 256 };
+const LIMITS: BucketLimits = { packBytes: 16 * MIB, smallChunkBytes: MIB, mergeCount: 32, deltasMax: 256, sweepMs: 600_000 };
 const MESSAGE = { name: "PeerBucket", apiKey: 10_200, request: { url: string, name: string, json: bytes }, result: { json: bytes } };
 const NO_REPORT = "The controller does not report on the bucket. Check that all nodes have the same --bucket, and that a majority runs";
 

@@ -229,3 +229,14 @@ test("an undo keeps the offsets of a partition whose records have expired", asyn
   await write(cluster, "found", "b");
   expect((await read(cluster, "found")).at(-1)).toBe("1:b");
 });
+
+test("an emptied bucket is noticed and filled again, long before anything expires", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { ...topicsOf("orders"), tuningOf: () => ({ bucket: { sweepMs: 0 } }) });
+  await write(cluster, "orders", "a");
+  await copyAll(cluster);
+  for (const path of [...bucket.files("manifests"), ...bucket.files("packs")]) rmSync(path);
+  await copyAll(cluster, () => bucket.files("packs").length > 0);
+  await using copy = await bucket.copy();
+  expect(await read(copy, "orders")).toEqual(["0:a"]);
+});

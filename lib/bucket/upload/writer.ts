@@ -18,6 +18,8 @@ import { findUnused } from "./sweep.ts";
  * deletion of expired objects.
  */
 const CLEANUP_SHARE = 1 / 16;
+/** A bucket with more packs is listed less often, so that the listings need about one request a minute. */
+const SWEEP_PACKS = 10_000;
 /** The first pause after a round that has left something out. It doubles up to the interval. */
 const RETRY_MS = 1_000;
 
@@ -197,13 +199,14 @@ export class Writer {
 
   /** A failure only postpones the deletions. @throws {StepFailed} if there is another writer. */
   async #sweep(session: Session): Promise<void> {
-    const { services: { io }, store } = this.#context;
+    const { services: { io }, store, limits } = this.#context;
     try {
       const swept = await findUnused(store, session.manifests);
       if (swept === null) throw new StepFailed("Another node or cluster has written to the bucket");
       this.repair(swept);
       await store.delete(swept.unused);
-      Object.assign(session, { sweepsAt: io.clock.mono() + this.#cleanupDelayMs, sweepProblem: null });
+      const pauseMs = Math.min(this.#cleanupDelayMs, limits.sweepMs * Math.max(1, session.manifests.catalog.packs.size / SWEEP_PACKS));
+      Object.assign(session, { sweepsAt: io.clock.mono() + pauseMs, sweepProblem: null });
       session.memory.comparedIn.clear(); // Forgets deleted topics.
     } catch (error) {
       if (error instanceof StepFailed) throw error;

@@ -1,8 +1,10 @@
 /** A running cluster and its bucket: requests, failovers, repairs, undoing deletions, and expiry. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { callUntil } from "../../lib/broker/mod.ts";
 import { Producer } from "../../lib/connect.ts";
+import { DeadlineExceeded } from "../../lib/io/mod.ts";
+import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
 import type { TestCluster } from "../support/cluster.ts";
 import { adminOf, bucketOf, copyAll, deadlineOf, read, restoreTopic, round, statusOf, useBuckets, valueOf, write } from "./clusters.ts";
 
@@ -66,6 +68,18 @@ test("while the bucket is away, the cluster works, restarts, and says why the co
   expect(bucketOf(cluster).health.problem).toBeNull();
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toEqual(["0:a", "1:b"]);
+});
+
+test("after a pack has exceeded its time limit, the next ones are small", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { ...topicsOf("orders"), tuningOf: () => ({ bucket: { packBytes: 16_000 } }) });
+  await copyAll(cluster);
+  await write(cluster, "orders", ...Array<string>(8).fill("x".repeat(1_000)));
+  const put = spyOn(DirectoryStore.prototype, "put").mockRejectedValueOnce(new DeadlineExceeded("bucket.request", bucket.url, 1));
+  await copyAll(cluster).finally(() => put.mockRestore());
+  expect(bucket.files("packs").length).toBeGreaterThan(2);
+  await using copy = await bucket.copy();
+  expect(await read(copy, "orders")).toHaveLength(8);
 });
 
 test("verify finds damaged and missing objects, and they are uploaded again", async () => {

@@ -1,5 +1,5 @@
 /** The objects of a bucket: their keys, the time limits of requests, and the check of permissions. */
-import { type Deadline, type Io, listAll, type ObjectStore } from "../../io/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io, listAll, type ObjectStore } from "../../io/mod.ts";
 import { BucketUnusable } from "../errors.ts";
 
 /** Time for a request without its bytes, and the lowest speed in bytes per millisecond at which they may be transferred. */
@@ -7,6 +7,7 @@ const REQUEST_MS = 20_000;
 const SPEED_MIN = 256;
 /** A manifest has no known size before it is read. */
 const MANIFEST_BYTES = 32 * 1024 * 1024;
+const PACK_SHARE_MIN = 1 / 16;
 const DELETES_MAX = 1_000;
 const NUMBER_DIGITS = 12;
 const PROBE = "probe";
@@ -22,6 +23,8 @@ export const manifestOfPack = (name: string): number => Number(name.slice(0, NUM
 /** All calls throw `IoFailed` or `DeadlineExceeded`. */
 export class Store {
   readonly stats = { requests: 0, failedRequests: 0, uploadedBytes: 0 };
+  /** The part of the full size that new packs should have. On a slow link, full packs would exceed their time limit again and again. */
+  packShare = 1;
   readonly #objects: ObjectStore;
 
   constructor(readonly io: Io, objects: ObjectStore) {
@@ -33,7 +36,14 @@ export class Store {
   }
 
   async putPack(name: string, bytes: Uint8Array): Promise<void> {
-    await this.#counted(this.#objects.put(packKey(name), bytes, this.#deadline(bytes.length)));
+    const startedAt = this.io.clock.mono();
+    try {
+      await this.#counted(this.#objects.put(packKey(name), bytes, this.#deadline(bytes.length)));
+    } catch (error) {
+      if (error instanceof DeadlineExceeded) this.packShare = PACK_SHARE_MIN;
+      throw error;
+    }
+    if (this.io.clock.mono() - startedAt < REQUEST_MS / 8) this.packShare = Math.min(1, 2 * this.packShare);
     this.stats.uploadedBytes += bytes.length;
   }
 

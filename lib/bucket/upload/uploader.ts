@@ -27,7 +27,7 @@ class OpenPack {
   length = 0;
   readonly chunks: { readonly task: Task; readonly chunk: Chunk; readonly anchor: Anchor | null }[] = [];
 
-  constructor(readonly name: string, public buffer: Uint8Array) {}
+  constructor(readonly name: string, readonly fullBytes: number, public buffer: Uint8Array) {}
 
   add(bytes: Uint8Array): void {
     const length = this.length + bytes.length;
@@ -67,8 +67,9 @@ export async function upload(context: Context, { manifestNumber, jobs, budgetMs 
   let next = 0;
   while (next < queue.length && problem === null && !context.isClosed && (next === 0 || io.clock.mono() < endsAt)) {
     const name = packName(manifestNumber, io.random("bucket").bytes(NAME_BYTES).toHex());
-    const pack = new OpenPack(name, buffers.pop() ?? new Uint8Array(packBytes + Math.min(packBytes, 2 * READ_BYTES)));
-    while (next < queue.length && pack.length < packBytes) {
+    const buffer = buffers.pop() ?? new Uint8Array(packBytes + Math.min(packBytes, 2 * READ_BYTES));
+    const pack = new OpenPack(name, Math.ceil(packBytes * store.packShare), buffer);
+    while (next < queue.length && pack.length < pack.fullBytes) {
       const task = queue[next++]!;
       await addChunks(context, task, pack);
       if (task.ranges.length > 0) queue.push(task);
@@ -89,7 +90,7 @@ async function addChunks(context: Context, task: Task, pack: OpenPack): Promise<
   try {
     result.continuesCopy ??= await continuesCopy(context, job);
     if (!result.continuesCopy) ranges.length = 0;
-    while (ranges.length > 0 && pack.length < context.limits.packBytes) {
+    while (ranges.length > 0 && pack.length < pack.fullBytes) {
       await addChunk(context, task, pack);
       kept = pack.length;
     }
@@ -130,7 +131,6 @@ async function continuesCopy(context: Context, job: UploadJob): Promise<boolean>
 
 async function addChunk(context: Context, task: Task, pack: OpenPack): Promise<void> {
   const { job, ranges, result } = task;
-  const { packBytes } = context.limits;
   const partition = ledPartition(context, job);
   const { cleanedTo, logStartOffset } = partition;
   const { from, end } = ranges.shift()!;
@@ -139,8 +139,8 @@ async function addChunk(context: Context, task: Task, pack: OpenPack): Promise<v
   if (baseOffset >= end) return;
   const aborted = new Map<number, ChunkTrailer["aborted"][number]>();
   let [offset, lastBatchAt] = [baseOffset, -1];
-  while (offset < end && pack.length < packBytes) {
-    await withBatches(context, job, offset, Math.min(READ_BYTES, packBytes), ({ records, abortedTransactions, lastStableOffset }) => {
+  while (offset < end && pack.length < pack.fullBytes) {
+    await withBatches(context, job, offset, Math.min(READ_BYTES, pack.fullBytes), ({ records, abortedTransactions, lastStableOffset }) => {
       if (lastStableOffset < end) throw new StepFailed("its leader does not know the outcome of a transaction yet");
       for (const { producerId, firstOffset } of abortedTransactions!) aborted.set(firstOffset, { producerId, firstOffset });
       const before = offset;

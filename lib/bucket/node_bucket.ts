@@ -146,10 +146,14 @@ export class NodeBucket implements Bucket, Context {
     return this.#completeAt !== null && this.#completeAt >= askedAt;
   }
 
-  /** The only broker of a cluster copies its latest changes first, until the deadline. Otherwise the other nodes do so. */
+  /** Whether no other node can copy the latest changes. `stop` then needs this node to be the controller and the leader. */
+  get copiesAtStop(): boolean {
+    return isController(this) && this.services.controller.image.brokers.size === 1 && this.health.state === "copying";
+  }
+
+  /** The only broker of a cluster copies its latest changes first, until the deadline. */
   async stop(deadline: Deadline): Promise<void> {
-    const isLast = isController(this) && this.services.controller.image.brokers.size === 1 && this.health.state === "copying";
-    if (isLast && !await this.copyNow(deadline)) {
+    if (this.copiesAtStop && !await this.copyNow(deadline)) {
       const { ageMs, problem } = this.health;
       log("warn", "The bucket lacks the latest changes", { ageMs, problem });
     }

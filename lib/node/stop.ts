@@ -117,7 +117,7 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   links?.raft.reportProgress();
   if (links !== null) await drainPartitions(links, narrow(deadline, "stop.copy", clock.mono(), (deadline.at - clock.mono()) * COPY_SHARE));
   // Without a majority, no other node can take over.
-  if (links?.raft.hasMajority() === true) await handOver(parts, deadline);
+  if (links?.raft.hasMajority() === true && !parts.bucket?.copiesAtStop) await handOver(parts, deadline);
   const draining = narrow(deadline, "stop.drain", clock.mono(), (deadline.at - clock.mono()) * DRAIN_SHARE);
   const drained = server.stop(draining);
   // Answers fetches that wait for new records, and group members that wait for a rebalance. All other requests complete on their own.

@@ -163,9 +163,9 @@ test("a copy leaves the bucket untouched, also after a restart without the flag"
   expect([bucket.files("manifests"), bucket.files("packs")]).toEqual(before);
 });
 
-test("a single node copies its last changes when it stops", async () => {
+test.each([{}, { "peer.listener": peerAddressOf(1) }])("a single node with %j copies its last changes when it stops", async (settings) => {
   const bucket = newBucket();
-  await using old = await bucket.start({}, withOrders);
+  await using old = await bucket.start(settings, withOrders);
   await copyAll(old);
   await write(old, "orders", "last");
   await old.stop(1);

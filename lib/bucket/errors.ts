@@ -1,5 +1,5 @@
 /** The errors of the bucket. */
-import { type Io, stopIfBroken } from "../io/mod.ts";
+import { DeadlineExceeded, type Io, stopIfBroken } from "../io/mod.ts";
 import type { Refusal } from "../state/mod.ts";
 
 /** The bucket cannot be used like this, and a retry does not help. The message says what to do. */
@@ -22,8 +22,13 @@ export class Refused extends Error {
 
 export const SKIP_ADVICE = 'To restore all that is intact, set "bucket.restore.skip.damaged=true"';
 
+export const REQUEST_OP = "bucket.request";
+
+const isBucketTimeout = (error: unknown): error is DeadlineExceeded => error instanceof DeadlineExceeded && error.op === REQUEST_OP;
+
 /** Returns the text of a failure that the caller reports and survives. A broken invariant stops the node. */
 export function problemOf(io: Io, error: unknown): string {
   stopIfBroken(io, error);
+  if (isBucketTimeout(error)) return `The bucket does not respond. Check its server and the network (${error.message})`;
   return error instanceof Error ? error.message : String(error);
 }

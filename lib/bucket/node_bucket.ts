@@ -179,7 +179,7 @@ export class NodeBucket implements Bucket, Context {
     const row = await this.#send(node, message, callUntil(io.deadlines.in(`bucket.${name}`, budgetMs)));
     if (row.ok) return done(decodeJson(row.value.json) as ReplyOf<Name>);
     // A node without a bucket does not know the request.
-    const why = row.message.includes(MESSAGE.name) ? "it does not take part. Check that it runs, and has the same --bucket" : row.message;
+    const why = row.message.includes(`API key ${MESSAGE.apiKey}`) ? "it has no bucket. Give all nodes the same --bucket" : row.message;
     return refused(row.error, isOfOperator(name) && row.error !== "REQUEST_TIMED_OUT" ? why : `Node ${node}: ${why}`);
   }
 

@@ -254,3 +254,15 @@ test("an emptied bucket is noticed and filled again, long before anything expire
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toEqual(["0:a"]);
 });
+
+test.each([["", "it has no bucket"], ["other", "It has the bucket"]])("a node with the bucket %j is named", async (name, problem) => {
+  const [bucket, other] = [newBucket(), newBucket()];
+  await using cluster = await bucket.start({}, { nodes: 3 });
+  await using admin = await adminOf(cluster);
+  const odd = cluster.ids.find((id) => id !== cluster.controllerId)!;
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [odd]]]) }]);
+  await cluster.stop(odd);
+  await cluster.start(odd, { "bucket.url": name && other.url });
+  expect(await round(cluster)).toBe(false);
+  expect(bucketOf(cluster).health.problem).toContain(`Node ${odd}: ${problem}`);
+});

@@ -1,6 +1,6 @@
 /** The objects of a bucket: their keys, the time limits of requests, and the check of permissions. */
 import { type Deadline, DeadlineExceeded, type Io, listAll, type ObjectStore } from "../../io/mod.ts";
-import { BucketUnusable } from "../errors.ts";
+import { BucketUnusable, REQUEST_OP } from "../errors.ts";
 
 /** Time for a request without its bytes, and the lowest speed in bytes per millisecond at which they may be transferred. */
 const REQUEST_MS = 20_000;
@@ -104,7 +104,7 @@ export class Store {
   }
 
   #deadline(bytes: number): Deadline {
-    return this.io.deadlines.in("bucket.request", REQUEST_MS + bytes / SPEED_MIN);
+    return this.io.deadlines.in(REQUEST_OP, REQUEST_MS + bytes / SPEED_MIN);
   }
 
   async #counted<T>(request: Promise<T>): Promise<T> {

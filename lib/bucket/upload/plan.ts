@@ -117,30 +117,32 @@ function keepsDeletions(chunks: readonly Chunk[]): boolean {
 
 /**
  * Adds as many of the uploaded chunks as keep the copy correct. Their packs must be in the catalog.
- * @param mayLackKeys accepts chunks in which compaction has removed a record, although the copy lacks the newer record of that key.
+ * @param mayLoseKeys lets chunks replace others although compaction has removed a record from them, and the copy lacks the newer record
+ * of that key. A log that takes several rounds to upload cannot be copied otherwise.
  */
-export function accept(draft: Draft, result: UploadResult, mayLackKeys: boolean): void {
+export function accept(draft: Draft, result: UploadResult, mayLoseKeys: boolean): void {
   const { topicId, partition } = result;
   if (result.continuesCopy === false) return restartCopy(draft, result);
   moveStart(draft, result, result.startOffset);
   const copy = draft.catalog.copyOf(result)!;
   const uploaded = result.chunks.filter(({ chunk }) => chunk.endOffset > copy.startOffset);
-  for (const { chunk, anchor } of uploaded.slice(0, acceptedCount(copy, uploaded.map(({ chunk }) => chunk), mayLackKeys))) {
+  for (const { chunk, anchor } of uploaded.slice(0, acceptedCount(copy, uploaded.map(({ chunk }) => chunk), mayLoseKeys))) {
     const isAtEnd = chunk.endOffset >= endOf(copy);
     draft.add({ type: "chunk", topicId, partition, chunk });
     if (isAtEnd) draft.add({ type: "anchor", topicId, partition, anchor });
   }
 }
 
-function acceptedCount(copy: PartitionCopy, uploaded: readonly Chunk[], mayLackKeys: boolean): number {
+function acceptedCount(copy: PartitionCopy, uploaded: readonly Chunk[], mayLoseKeys: boolean): number {
   const isCompacted = uploaded.some(({ cleanedTo }) => cleanedTo > 0) || copy.chunks.some(({ purgeOffset }) => purgeOffset > 0);
   if (!isCompacted) return uploaded.length;
   const trial = { ...copy, chunks: [...copy.chunks] };
+  const onlyAppends = uploaded[0]?.baseOffset === endOf(copy);
   let count = 0;
   for (const [at, chunk] of uploaded.entries()) {
     invariant(fits(trial, chunk), "a leader uploads the ranges that it was asked for");
     overwrite(trial.chunks, chunk.baseOffset, chunk.endOffset, chunk);
-    if (keepsDeletions(trial.chunks) && (mayLackKeys || chunk.cleanedTo <= endOf(trial))) count = at + 1;
+    if (keepsDeletions(trial.chunks) && (mayLoseKeys || onlyAppends || chunk.cleanedTo <= endOf(trial))) count = at + 1;
   }
   return count;
 }

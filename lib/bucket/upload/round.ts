@@ -51,6 +51,8 @@ export class Round {
   readonly #draft: Draft;
   readonly #memory: RoundMemory;
   readonly #options: RoundOptions;
+  /** How far compaction had come when new records were read. It may have removed some because of records after the surveyed end. */
+  readonly #cleanedTo = new Map<string, number>();
 
   constructor(context: Context, draft: Draft, memory: RoundMemory, options: RoundOptions) {
     this.#context = context;
@@ -121,7 +123,8 @@ export class Round {
 
   #isCopied(log: LedLog): boolean {
     const copy = this.#draft.catalog.copyOf(log);
-    return (copy === undefined ? 0 : endOf(copy)) >= log.stableOffset && this.#isCompared(log);
+    const neededEnd = Math.max(log.stableOffset, this.#cleanedTo.get(keyOf(log)) ?? 0);
+    return (copy === undefined ? 0 : endOf(copy)) >= neededEnd && this.#isCompared(log);
   }
 
   #isCompared(log: LedLog): boolean {
@@ -144,7 +147,7 @@ export class Round {
     return all.filter(({ ranges }) => ranges.length > 0);
   }
 
-  async #upload(all: readonly Work[], budgetMs: number, mayLackKeys: boolean): Promise<void> {
+  async #upload(all: readonly Work[], budgetMs: number, areNew: boolean): Promise<void> {
     const [draft, { manifestNumber }] = [this.#draft, this.#options];
     const needed = all.filter(({ log, ranges }) => ranges.length > 0 || !this.#isCompared(log));
     await Promise.all(Array.from(Map.groupBy(needed, ({ log }) => log.leader), async ([leader, work]) => {
@@ -158,7 +161,8 @@ export class Round {
       const countBefore = draft.changes.length + packs.length;
       for (const pack of packs) draft.add({ type: "pack", pack });
       for (const [at, result] of results.entries()) {
-        accept(draft, result, mayLackKeys);
+        accept(draft, result, areNew && hasBacklog);
+        if (areNew) this.#cleanedTo.set(keyOf(result), result.chunks.at(-1)?.chunk.cleanedTo ?? 0);
         if (result.continuesCopy !== null) this.#memory.comparedIn.set(keyOf(result), jobs[at]!.leaderEpoch);
         const { name } = draft.catalog.topics.get(result.topicId)!.metadata;
         if (result.problem !== null) this.problem ??= `Cannot copy "${name}-${result.partition}": ${result.problem}`;

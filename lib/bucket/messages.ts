@@ -9,6 +9,8 @@ export interface LogState extends PartitionKey {
   readonly startOffset: number;
   readonly stableOffset: number;
   readonly highWatermark: number;
+  /** The high watermark before the survey has waited for open transactions. */
+  readonly awaitedOffset: number;
   readonly endOffset: number;
   readonly cleanedTo: number;
   readonly purgeOffset: number;

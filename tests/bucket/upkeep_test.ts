@@ -30,6 +30,19 @@ test("a round needs two requests for any number of partitions, and none if nothi
   expect(bucketOf(cluster).stats.requests - before).toBe(2);
 });
 
+test("the copy is not complete while records wait for an open transaction", async () => {
+  await using cluster = await newBucket().start({ "bucket.lag.ms": "100" }, topicsOf("orders"));
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers, transactionalId: "t" });
+  await producer.transaction(async (transaction) => {
+    await transaction.send({ topic: "orders", partition: 0, value: "open" });
+    await write(cluster, "orders", "behind it");
+    for (let count = 0; count < 50 && !bucketOf(cluster).health.problem?.includes("open transaction"); count++) await round(cluster);
+    expect(await round(cluster)).toBe(false);
+    expect(bucketOf(cluster).health.problem).toContain('"orders-0" wait for an open transaction');
+  });
+  await copyAll(cluster);
+});
+
 test("uploads continue after the controller and a leader have failed", async () => {
   const bucket = newBucket();
   await using cluster = await bucket.start({}, { nodes: 3 });

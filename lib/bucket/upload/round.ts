@@ -17,6 +17,8 @@ import { accept, duePacks, followLog, newRanges, oldRanges } from "./plan.ts";
 /** The parts of the interval for open transactions, and for uploading offsets again. New records may take all of it. */
 const TRANSACTION_SHARE = 1 / 6;
 const REWRITE_SHARE = 1 / 3;
+/** The longest wait for open transactions if no group offsets depend on them. */
+const SHORT_WAIT_MS = 1_000;
 /** Number of rounds for which group offsets wait for a partition that is not copied. */
 const HELD_ROUNDS_MAX = 2;
 
@@ -28,10 +30,14 @@ export class RoundMemory {
   metadataIndex = -1;
   incompleteRounds = 0;
   hadBacklog = false;
+  /** The oldest round whose records may still wait for open transactions, with the offsets that it lacks, by `keyOf`. */
+  waiting: { readonly startedAt: number; readonly offsets: ReadonlyMap<string, number> } | null = null;
 }
 
 export interface RoundOptions {
   readonly manifestNumber: number;
+  /** Monotonic time. */
+  readonly startedAt: number;
   readonly intervalMs: number;
   /** How long a wasteful pack stays in use. */
   readonly cleanupDelayMs: number;
@@ -61,8 +67,8 @@ export class Round {
     this.#options = options;
   }
 
-  /** Returns whether the draft has everything that the cluster had before this call. */
-  async run(): Promise<boolean> {
+  /** Returns the start of the latest round before which the draft has everything, or null if that time has not advanced. */
+  async run(): Promise<number | null> {
     const { intervalMs } = this.#options;
     const memory = this.#memory;
     const { offsets, records, isComplete: areAllLed } = await this.#survey();
@@ -72,25 +78,41 @@ export class Round {
     memory.incompleteRounds = hasAllRecords ? 0 : memory.incompleteRounds + 1;
     memory.hadBacklog = this.hasBacklog;
     if (this.hasBacklog) this.problem ??= "The bucket takes records more slowly than they arrive, or is still catching up";
-    if (this.hasBacklog || !hasAllRecords && memory.incompleteRounds <= HELD_ROUNDS_MAX) return false;
+    if (this.hasBacklog || !hasAllRecords && memory.incompleteRounds <= HELD_ROUNDS_MAX) return null;
 
     const newOffsets = offsets.map((log) => ({ log, ranges: newRanges(this.#copyOf(log), log) }));
     await this.#upload(newOffsets, intervalMs, true);
     await this.#upload(this.#rewrites([...offsets, ...records]), intervalMs * REWRITE_SHARE, false);
-    return hasAllRecords && offsets.every((log) => this.#isCopied(log));
+    return hasAllRecords && offsets.every((log) => this.#isCopied(log)) ? this.#completeAt([...offsets, ...records]) : null;
+  }
+
+  /** Records behind an open transaction are not uploaded, so the copy is only as new as the first of them. */
+  #completeAt(logs: readonly LedLog[]): number | null {
+    const [{ startedAt }, { waiting }] = [this.#options, this.#memory];
+    const blocked = logs.filter(({ stableOffset, awaitedOffset }) => stableOffset < awaitedOffset);
+    const stuck = blocked.find((log) => log.stableOffset < (waiting?.offsets.get(keyOf(log)) ?? 0));
+    if (stuck !== undefined) {
+      const name = `${this.#draft.catalog.topics.get(stuck.topicId)!.metadata.name}-${stuck.partition}`;
+      this.problem ??= `The records of "${name}" wait for an open transaction. "barnabas transaction list" shows it`;
+      return null;
+    }
+    this.#memory.waiting = { startedAt, offsets: new Map(blocked.map((log) => [keyOf(log), log.awaitedOffset])) };
+    return blocked.length === 0 ? startedAt : waiting?.startedAt ?? null;
   }
 
   async #survey() {
     const [context, draft] = [this.#context, this.#draft];
     const { controller, nodeSettings } = context.services;
+    const waitMs = Math.round(this.#options.intervalMs * TRANSACTION_SHARE);
+    const shortWaitMs = Math.min(waitMs, SHORT_WAIT_MS);
     const surveyOf = (name: string): Promise<Logs> => {
       const topic = controller.image.topics.get(name);
-      return topic === undefined ? Promise.resolve({ byKey: new Map(), problem: null }) : surveyLogs(context, [topic.topicId]);
+      return topic === undefined ? Promise.resolve({ byKey: new Map(), problem: null }) : surveyLogs(context, [topic.topicId], shortWaitMs);
     };
     const offsets = await surveyOf(OFFSETS_TOPIC);
     // A transaction that has committed offsets may lie behind an open one in the partitions of its results.
     const hasNewOffsets = [...offsets.byKey.values()].some((log) => !this.#isCopied(log));
-    const records = await surveyLogs(context, null, hasNewOffsets ? Math.round(this.#options.intervalMs * TRANSACTION_SHARE) : 0);
+    const records = await surveyLogs(context, null, hasNewOffsets ? waitMs : shortWaitMs);
     const schemas = await surveyOf(SCHEMAS_TOPIC);
 
     const { image } = controller;

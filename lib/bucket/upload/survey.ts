@@ -8,14 +8,14 @@ const isReady = (partition: Partition): boolean => partition.isLeader && partiti
 export async function survey({ io, partitions }: Services, { topicIds, waitMs }: RequestOf<"survey">): Promise<readonly LogState[]> {
   const wanted = topicIds && new Set(topicIds);
   const led = [...partitions.all()].filter((partition) => (wanted?.has(partition.topicId) ?? true) && isReady(partition));
+  const awaited = new Map(led.map((partition) => [partition, partition.highWatermark]));
   const open = waitMs === 0 ? [] : led.filter(({ lastStableOffset, highWatermark }) => lastStableOffset < highWatermark);
   if (open.length > 0) {
     const { promise, resolve } = Promise.withResolvers<void>();
     const waiting = new Set(open);
     const watches = open.map((partition) => {
-      const { highWatermark } = partition;
       return partition.subscribe(() => {
-        if (partition.lastStableOffset >= highWatermark || !partition.isLeader) waiting.delete(partition);
+        if (partition.lastStableOffset >= awaited.get(partition)! || !partition.isLeader) waiting.delete(partition);
         if (waiting.size === 0) resolve();
       });
     });
@@ -30,6 +30,7 @@ export async function survey({ io, partitions }: Services, { topicIds, waitMs }:
     startOffset: partition.logStartOffset,
     stableOffset: partition.lastStableOffset,
     highWatermark: partition.highWatermark,
+    awaitedOffset: awaited.get(partition)!,
     endOffset: partition.logEndOffset,
     cleanedTo: partition.cleanedTo,
     purgeOffset: partition.purgeOffset,

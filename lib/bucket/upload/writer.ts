@@ -162,13 +162,18 @@ export class Writer {
     for (const { kind, metadata: { topicId }, manifestNumber } of catalog.deletions) {
       if (kind === "lost" && this.#confirmed.get(topicId) === manifestNumber) draft.add({ type: "lossConfirmed", topicId });
     }
-    const options = { manifestNumber: manifests.lastNumber + 1, intervalMs: this.#intervalMs, cleanupDelayMs: this.#cleanupDelayMs };
+    const options = {
+      manifestNumber: manifests.lastNumber + 1,
+      startedAt,
+      intervalMs: this.#intervalMs,
+      cleanupDelayMs: this.#cleanupDelayMs,
+    };
     const round = new Round(this.#context, draft, session.memory, options);
-    const isComplete = await round.run();
+    const completeAt = await round.run();
     if (this.#expire(draft)) session.sweepsAt = startedAt;
     if (this.#context.isClosed) throw new StepFailed("The node has stopped");
     await manifests.write(draft);
-    if (isComplete) this.#completeAt = startedAt;
+    this.#completeAt = completeAt ?? this.#completeAt;
     for (const name of damaged) this.#damagedPacks.delete(name);
     for (const [topicId] of confirmed) this.#confirmed.delete(topicId);
 

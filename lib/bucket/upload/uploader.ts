@@ -125,7 +125,9 @@ async function continuesCopy(context: Context, job: UploadJob): Promise<boolean>
   if (anchor === null || offsetOfAnchor(anchor) < ledPartition(context, job).logStartOffset) return true;
   return await withBatches(context, job, offsetOfAnchor(anchor), 1, ({ records: { chunks: [found] } }) => {
     if (found === undefined || baseOffsetOf(found) > offsetOfAnchor(anchor)) return true;
-    return !isReplaced(anchor, found) && readBatchHeader(found).partitionLeaderEpoch === anchor.partitionLeaderEpoch;
+    const { recordCount, partitionLeaderEpoch } = readBatchHeader(found);
+    // Compaction may leave an empty batch without its producer.
+    return (recordCount === 0 || !isReplaced(anchor, found)) && partitionLeaderEpoch === anchor.partitionLeaderEpoch;
   });
 }
 

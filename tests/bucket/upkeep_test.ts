@@ -114,6 +114,8 @@ test("verify finds damaged and missing objects, and they are uploaded again", as
   rmSync(bucket.files("manifests").at(-2)!);
   expect(await verify()).toContain("is damaged or missing");
   expect(await verify()).toEqual([]);
+  rmSync(bucket.files("manifests").at(-1)!);
+  expect(await verify()).toContain("is damaged or missing");
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c"]);
 });

@@ -32,8 +32,11 @@ export interface Damage {
   readonly hasManifests: boolean;
 }
 
-/** Calls `onProgress` for the first time before it returns. */
-export async function verify(store: Store, onProgress: (state: Verification) => void, isStopped: () => boolean) {
+/**
+ * Calls `onProgress` for the first time before it returns.
+ * @param writtenNumber a manifest that was written. The bucket alone does not show that its latest manifests are missing.
+ */
+export async function verify(store: Store, onProgress: (state: Verification) => void, isStopped: () => boolean, writtenNumber = 0) {
   const startedAtMs = store.io.clock.wall();
   let state: Verification = { startedAtMs, state: "running", failure: null, checkedBytes: 0, totalBytes: 0, damagedCount: 0, damaged: [] };
   const update = (changes: Partial<Verification>) => onProgress(state = { ...state, ...changes });
@@ -42,8 +45,9 @@ export async function verify(store: Store, onProgress: (state: Verification) => 
   update({});
   try {
     const loaded = await loadCatalog(store);
-    if (loaded.lastNumber === 0) throw new BucketUnusable(`Cannot verify "${store.url}": it has no copy of a cluster`);
-    manifests = await damagedManifests(store, loaded);
+    const lastNumber = Math.max(loaded.lastNumber, writtenNumber);
+    if (lastNumber === 0) throw new BucketUnusable(`Cannot verify "${store.url}": it has no copy of a cluster`);
+    manifests = await damagedManifests(store, { ...loaded, lastNumber });
     // A pack that was replaced because of its damage can only expire.
     const packs = [...loaded.catalog.packs.values()].filter(({ isDamaged, retiredIn }) => !isDamaged || retiredIn === undefined);
     update({ totalBytes: sizeOf(packs) });

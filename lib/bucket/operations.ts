@@ -45,7 +45,7 @@ export class OperatorRequests {
   async #verify(): Promise<void> {
     const show = (state: Verification) => void (state.state === "running" && (this.#verification = state));
     const isStopped = () => !isController(this.#context);
-    const { verification, damage } = await verify(this.#context.store, show, isStopped, this.#writer.manifests?.lastNumber);
+    const { verification, damage } = await verify(this.#context.store, show, isStopped, this.#writer.manifests);
     this.#writer.repair(damage);
     if (verification.damagedCount > 0) await this.#nextRound();
     this.#verification = verification;

@@ -114,10 +114,12 @@ test("verify finds damaged and missing objects, and they are uploaded again", as
   rmSync(bucket.files("manifests").at(-2)!);
   expect(await verify()).toContain("is damaged or missing");
   expect(await verify()).toEqual([]);
-  rmSync(bucket.files("manifests").at(-1)!);
-  expect(await verify()).toContain("is damaged or missing");
+  await write(cluster, "orders", "d");
+  await copyAll(cluster);
+  for (const kind of ["manifests", "packs"] as const) rmSync(bucket.files(kind).at(-1)!);
+  expect(await verify()).toEqual(["is damaged or missing", "is missing"]);
   await using copy = await bucket.copy();
-  expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+  expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d"]);
 });
 
 test("a deleted topic and deleted records can be restored for a day, and are gone afterward", async () => {

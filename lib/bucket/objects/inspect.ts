@@ -34,22 +34,29 @@ export interface Damage {
 
 /**
  * Calls `onProgress` for the first time before it returns.
- * @param writtenNumber a manifest that was written. The bucket alone does not show that its latest manifests are missing.
+ * @param written what the writer knows. The bucket does not show that its latest manifests are missing, or which packs a damaged one has.
  */
-export async function verify(store: Store, onProgress: (state: Verification) => void, isStopped: () => boolean, writtenNumber = 0) {
+export async function verify(
+  store: Store,
+  onProgress: (state: Verification) => void,
+  isStopped: () => boolean,
+  written: Pick<Loaded, "catalog" | "lastNumber"> | null = null,
+) {
   const startedAtMs = store.io.clock.wall();
   let state: Verification = { startedAtMs, state: "running", failure: null, checkedBytes: 0, totalBytes: 0, damagedCount: 0, damaged: [] };
   const update = (changes: Partial<Verification>) => onProgress(state = { ...state, ...changes });
   const found = new Map<string, string>();
   let manifests: readonly number[] = [];
+  const [writtenNumber, writtenPacks] = [written?.lastNumber ?? 0, [...written?.catalog.packs.values() ?? []]];
   update({});
   try {
     const loaded = await loadCatalog(store);
     const lastNumber = Math.max(loaded.lastNumber, writtenNumber);
     if (lastNumber === 0) throw new BucketUnusable(`Cannot verify "${store.url}": it has no copy of a cluster`);
     manifests = await damagedManifests(store, { ...loaded, lastNumber });
+    const known = manifests.length > 0 && written !== null ? writtenPacks : [...loaded.catalog.packs.values()];
     // A pack that was replaced because of its damage can only expire.
-    const packs = [...loaded.catalog.packs.values()].filter(({ isDamaged, retiredIn }) => !isDamaged || retiredIn === undefined);
+    const packs = known.filter(({ isDamaged, retiredIn }) => !isDamaged || retiredIn === undefined);
     update({ totalBytes: sizeOf(packs) });
     for await (const [pack, problem] of readingAhead(packs, READS_MAX, (pack) => problemOfPack(store, pack))) {
       if (isStopped()) throw new BucketUnusable("The node has stopped, or is no longer the controller. Verify again");
@@ -57,7 +64,7 @@ export async function verify(store: Store, onProgress: (state: Verification) => 
       update({ checkedBytes: state.checkedBytes + pack.bytes });
     }
     // The cluster may have deleted expired packs meanwhile.
-    const { packs: needed } = found.size > 0 && manifests.length === 0 ? (await loadCatalog(store)).catalog : loaded.catalog;
+    const needed = found.size > 0 && manifests.length === 0 ? (await loadCatalog(store)).catalog.packs : found;
     for (const name of found.keys()) if (!needed.has(name)) found.delete(name);
   } catch (error) {
     state = { ...state, failure: problemOf(store.io, error) };

@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { unpooled } from "../../lib/io/mod.ts";
 import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
-import { openStorage, type Storage } from "../../lib/storage/mod.ts";
+import { openStorage, startupRollback, type Storage } from "../../lib/storage/mod.ts";
+import { OneMachine } from "../sim/one_machine.ts";
 import { batch, DIRECTORY, id, logSettings, SETTINGS } from "./setup.ts";
 
 test("after a first start that was killed, acknowledged records survive a power loss", () => {
@@ -55,5 +56,18 @@ test("records found by a start without a checkpoint survive a power loss", () =>
     open();
     world.run(world.now + 1000);
     expect([seed, world.violation, log().offlineReason, log().logEndOffset]).toEqual([seed, null, null, 1]);
+  }
+});
+
+test("a node starts after a power loss that follows the cleanup of a failed first start", () => {
+  for (let seed = 1; seed <= 100; seed++) {
+    const one = new OneMachine(seed);
+    const io = one.start();
+    one.run(io.disk.makeDirectory(DIRECTORY, io.deadlines.in("test", 1_000)));
+    const rollback = one.run(startupRollback(io, DIRECTORY, io.deadlines.in("test", 1_000)))!.value;
+    one.run(one.run(openStorage(io, SETTINGS, DIRECTORY))!.value.close(io.deadlines.in("test", 1_000)));
+    one.run(rollback.takeBack());
+    one.end("power");
+    expect(one.run(openStorage(one.start(), SETTINGS, DIRECTORY))).not.toBeNull();
   }
 });

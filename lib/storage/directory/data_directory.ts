@@ -10,7 +10,7 @@ import { type DirectoryRepair, isInCluster, type StorageSettings } from "../sett
 export const FORMAT_VERSION = 2;
 /** Node id of a directory that has asked to join a cluster, and has no answer yet. */
 const JOINING = -1;
-const META_FILE = "meta.json";
+export const META_FILE = "meta.json";
 export const LOCK_FILE = "lock";
 /** Folder for the files that the latest repair has set aside. The node never reads them. */
 export const DAMAGED_FOLDER = "damaged";

@@ -3,7 +3,7 @@
  * The cleanup holds the directory lock, so it cannot delete the files of another node that has started there since.
  */
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
-import { LOCK_FILE } from "./data_directory.ts";
+import { LOCK_FILE, META_FILE } from "./data_directory.ts";
 
 export interface StartupRollback {
   /**
@@ -48,7 +48,9 @@ async function removeWhole(io: Io, directory: string, deadline: Deadline): Promi
 
 /** Removes the content but keeps the directory, which may be a mounted volume. Removes the lock file last. */
 async function empty(io: Io, directory: string, deadline: Deadline): Promise<void> {
-  for (const { name, kind } of await io.disk.list(directory, deadline)) {
+  const entries = await io.disk.list(directory, deadline);
+  // After a crash in between, the next start would refuse other files without `meta.json`.
+  for (const { name, kind } of entries.toSorted((a, b) => Number(a.name === META_FILE) - Number(b.name === META_FILE))) {
     const path = `${directory}/${name}`;
     if (kind === "directory") await io.disk.removeDirectory(path, deadline);
     else if (name !== LOCK_FILE) await io.disk.removeFile(path, deadline);

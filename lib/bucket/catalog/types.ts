@@ -39,7 +39,7 @@ export interface Pack {
 }
 
 /** The last batch that was uploaded. If the log has another one at its offset, the log no longer continues the copy. */
-export type Anchor = AnchorBatch & { readonly partitionLeaderEpoch: number };
+export type Anchor = AnchorBatch & { readonly partitionLeaderEpoch: number; readonly isCompacted?: true };
 
 export interface PartitionCopy {
   readonly startOffset: number;

@@ -1,6 +1,15 @@
 /** Reads ranges of the logs that this node leads, and stores them in packs. The node keeps no state between two requests. */
 import { nextTurn } from "../../io/mod.ts";
-import { baseOffsetOf, crc32c, isReplaced, lastOffsetOf, offsetOfAnchor, readBatchHeader, wholeBatchAt } from "../../protocol/mod.ts";
+import {
+  baseOffsetOf,
+  crc32c,
+  hasDeleteHorizon,
+  isReplaced,
+  lastOffsetOf,
+  offsetOfAnchor,
+  readBatchHeader,
+  wholeBatchAt,
+} from "../../protocol/mod.ts";
 import type { Partition, PartitionRead } from "../../replication/types.ts";
 import type { Anchor, Chunk, Pack } from "../catalog/types.ts";
 import { type Context, PACKS_IN_MEMORY } from "../context.ts";
@@ -126,8 +135,9 @@ async function continuesCopy(context: Context, job: UploadJob): Promise<boolean>
   return await withBatches(context, job, offsetOfAnchor(anchor), 1, ({ records: { chunks: [found] } }) => {
     if (found === undefined || baseOffsetOf(found) > offsetOfAnchor(anchor)) return true;
     const { recordCount, partitionLeaderEpoch } = readBatchHeader(found);
-    // Compaction may leave an empty batch without its producer.
-    return (recordCount === 0 || !isReplaced(anchor, found)) && partitionLeaderEpoch === anchor.partitionLeaderEpoch;
+    // Compaction may leave an empty batch without its producer. It may also have changed the anchor on the former leader, and not here.
+    return (recordCount === 0 || anchor.isCompacted === true || !isReplaced(anchor, found)) &&
+      partitionLeaderEpoch === anchor.partitionLeaderEpoch;
   });
 }
 
@@ -168,6 +178,8 @@ async function addChunk(context: Context, task: Task, pack: OpenPack): Promise<v
 }
 
 function anchorAt(bytes: Uint8Array, at: number): Anchor {
-  const { baseOffset, lastOffsetDelta, producerId, recordCount, crc, partitionLeaderEpoch } = readBatchHeader(bytes, at);
-  return { baseOffset, lastOffsetDelta, producerId, recordCount, crc, partitionLeaderEpoch };
+  const header = readBatchHeader(bytes, at);
+  const { baseOffset, lastOffsetDelta, producerId, recordCount, crc, partitionLeaderEpoch } = header;
+  const isCompacted = recordCount <= lastOffsetDelta || hasDeleteHorizon(header);
+  return { baseOffset, lastOffsetDelta, producerId, recordCount, crc, partitionLeaderEpoch, ...isCompacted && { isCompacted } };
 }

@@ -16,7 +16,7 @@ import { Seeds } from "./night/seeds.ts";
 
 /** Share of the CPU time of each part. The tiers that run most of the product get the most seeds. */
 const SHARES = {
-  raft: 0.05,
+  raft: 0.04,
   peers: 0.05,
   metadata: 0.05,
   storage: 0.08,
@@ -27,10 +27,11 @@ const SHARES = {
   handover: 0.01,
   unclean: 0.05,
   access: 0.03,
-  elastic: 0.08,
+  elastic: 0.06,
   registry: 0.02,
-  queues: 0.06,
+  queues: 0.04,
   transfer: 0.03,
+  bucket: 0.05,
   planted: 0.11,
   exhaustive: 0.05,
   properties: 0.05,

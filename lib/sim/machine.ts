@@ -99,7 +99,7 @@ export class Machine {
       disk: this.disk.mount(incarnation, deadlines),
       net: this.#net.attach(incarnation, this.name, deadlines),
       cpu: createCpu(deadlines),
-      openObjectStore: ({ url }) => Promise.resolve(SimStore.of(world, url).open(incarnation, deadlines)),
+      openObjectStore: ({ url }) => Promise.resolve(SimStore.of(world, url).open(this, incarnation, deadlines)),
       deadlines,
       fatal: (code, reason) => {
         if (this.#process !== incarnation) return;

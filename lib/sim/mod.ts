@@ -25,6 +25,7 @@
  * | `storage`  | tier: partition logs and write-ahead log of one node, compared with the expected content |
  * | `broker`   | tier: a complete node with clients on other machines |
  * | `cluster`  | tiers `cluster` (complete nodes with the same clients), `failover` (one node fails), `unclean` (elections lose records) and `access` (users and ACLs) |
+ * | `bucket`   | tier: a cluster that copies itself to a simulated object store, and is restored from it |
  * | `workloads`, `oracles` | clients and invariants of the tiers broker, cluster, failover and unclean |
  * | `disk`, `net` | simulated disk with a page cache, simulated TCP network |
  *

@@ -18,7 +18,8 @@ export type TierName =
   | "elastic"
   | "registry"
   | "queues"
-  | "transfer";
+  | "transfer"
+  | "bucket";
 
 export interface Plan {
   readonly tier: TierName;

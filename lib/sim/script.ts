@@ -91,6 +91,7 @@ const TIER_NAMES: readonly TierName[] = [
   "registry",
   "queues",
   "transfer",
+  "bucket",
 ];
 
 /** The field names of the fault type with the given `Kind`, except `at` and `kind`. Used to type-check the `FAULTS` table. */

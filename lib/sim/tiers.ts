@@ -58,6 +58,12 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await loadBroker();
     return (await import("./transfer/tier.ts")).transferTier;
   },
+  bucket: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    const { loadFormat } = await import("../formats/mod.ts");
+    await Promise.all([loadBroker(), loadFormat("AVRO"), import("../bucket/mod.ts")]);
+    return (await import("./bucket/tier.ts")).bucketTier;
+  },
   metadata: async () => (await import("./metadata/tier.ts")).metadataTier,
   peers: async () => (await import("./peers/tier.ts")).peersTier,
   raft: async () => (await import("./raft/tier.ts")).raftTier,

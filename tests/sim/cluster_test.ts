@@ -133,3 +133,12 @@ test("planned changes of leaders lose no records of acks=1 in the tier handover"
     expect(counts["acknowledged"]).toBeGreaterThan(500);
   }
 }, 60_000);
+
+test("the tier bucket restores a quiet and a busy cluster, and violates no invariant", async () => {
+  const bucket = await TIERS.bucket!();
+  const results = [2, 3].map((seed) => bucket.run(bucket.plan(seed)));
+  expect(results.map(({ violation }) => violation)).toEqual([null, null]);
+  for (const name of ["restoredQuietly", "restoredSuddenly"]) {
+    expect([name, results.some(({ counts }) => name in counts)]).toEqual([name, true]);
+  }
+}, 60_000);

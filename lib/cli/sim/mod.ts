@@ -82,6 +82,7 @@ Seeds are only valid for the same version; scripts also work with later versions
           "registry",
           "queues",
           "transfer",
+          "bucket",
           "all",
         ],
         default: "broker",

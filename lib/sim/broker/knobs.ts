@@ -1,6 +1,6 @@
 /**
  * Chooses the numeric settings (knobs) of a run at random. Broker settings have their Kafka names. All others have a prefix:
- * - `storage.`, `log.`, `limits.`, `replication.`, `raft.`: internal limits of the broker.
+ * - `storage.`, `log.`, `limits.`, `replication.`, `raft.`, `bucket.`: internal limits of the broker.
  * - `net.`, `disk.`: normal behavior of the simulated network and disk.
  * - `clients.`: clock errors of the clients, whether they connect through a load balancer, and whether ACLs apply.
  * - `nodes.`: which nodes start the cluster, and how the others join.
@@ -34,6 +34,11 @@ export const LAST_NODE_MOVES = "nodes.lastMoves";
 /** The knobs for the number of last nodes that have only one role. */
 export const NON_VOTERS = "nodes.nonVoters";
 export const CONTROLLERS_ONLY = "nodes.controllersOnly";
+
+/** The knob that gives the nodes a bucket. Its value is an index of `BUCKET_MODES`. `salvage` is a restore that skips damage. */
+export const BUCKET_MODE = "nodes.bucketMode";
+export const BUCKET_MODES = ["copy", "restore", "restore-copy", "salvage"] as const;
+export const BUCKET_URL = "s3://simulated/cluster";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -167,6 +172,10 @@ export function settingsOf(knobs: Knobs, id: number, nodes: number, hasAdminApi:
     flags.set("schema.registry.enable", "true").set("schema.registry.listener", `${nodeName(id)}:${REGISTRY_PORT}`);
   }
   if (knobs[SECURED] === 1) addSecurity(flags, id);
+  const mode = BUCKET_MODES[knobs[BUCKET_MODE] ?? -1];
+  if (mode !== undefined) flags.set("bucket.url", BUCKET_URL);
+  if (mode !== undefined && mode !== "copy") flags.set(mode === "restore-copy" ? "bucket.restore.copy" : "bucket.restore", "true");
+  if (mode === "salvage") flags.set("bucket.restore.skip.damaged", "true");
   for (const [name, value] of Object.entries(knobs)) if (groupOf(name) === null) flags.set(name, String(value));
   const { given, errors } = loadSettings({ flags });
   if (errors.length > 0) throw new RangeError(errors.join("; "));
@@ -207,6 +216,7 @@ export function tuningOf(knobs: Knobs): NodeTuning {
     limits: { turnMsMax: Infinity, ...group(knobs, "limits") },
     replication: group(knobs, "replication"),
     raft: group(knobs, "raft"),
+    bucket: group(knobs, "bucket"),
   };
 }
 
@@ -224,7 +234,7 @@ export const targetedShareOf = (knobs: Knobs): number => knobs["faults.aimed"] ?
  * `log.retention.check.interval.ms`.
  */
 function groupOf(name: string): string | null {
-  return /^(storage|log|limits|replication|raft|net|disk|clients|nodes|faults)\.[a-zA-Z]+$/.exec(name)?.[1] ?? null;
+  return /^(storage|log|limits|replication|raft|bucket|net|disk|clients|nodes|faults)\.[a-zA-Z]+$/.exec(name)?.[1] ?? null;
 }
 
 function group(knobs: Knobs, wanted: string): Record<string, number> {

@@ -94,6 +94,9 @@ export class Nodes {
   get isGivenUp(): boolean {
     return this.#nodes.some(({ supervised }) => supervised.isGivenUp);
   }
+  get machines(): readonly Machine[] {
+    return this.#members.map(({ supervised }) => supervised.machine);
+  }
   /** The running nodes. Nodes that are starting or have no process are left out. */
   get running(): readonly RunningNode[] {
     return this.#nodes.flatMap(({ supervised }) => supervised.running ?? []);
@@ -152,7 +155,7 @@ export class Nodes {
       supervised.apply({ ...fault, kind: "powerLoss" });
       return true;
     };
-    if (fault.kind === "newDisk") return void (fail() && disk.erase());
+    if (fault.kind === "newDisk") return void (fail() && (supervised.needsStoreToStart = true, disk.erase()));
     const copy = fault.kind === "oldCopy" ? disk.copyFiles() : null;
     whenWhole(fault.kind === "oldCopy" ? fault.ageMs : 0, () => {
       if (disk.freeBytes === 0 || !fail()) return;
@@ -164,6 +167,14 @@ export class Nodes {
       const others = fault.othersDownMs === 0 ? [] : this.#nodes.filter((node) => node.disk !== disk);
       for (const other of others) other.supervised.apply({ ...fault, kind: "kill", forMs: fault.othersDownMs });
     });
+  }
+
+  /** Takes the power from all nodes for ever. */
+  destroy(): void {
+    for (const { supervised } of this.#members) {
+      supervised.membership = "removed";
+      supervised.apply({ kind: "powerLoss", at: 0, node: 1, forMs: 0 });
+    }
   }
 
   /** Damages a file of a node. Does nothing if the node is not running. */

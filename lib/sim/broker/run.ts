@@ -341,13 +341,13 @@ export class BrokerRun {
 /** Thrown if operations do not complete in time after all faults have ended. */
 class NotCompleted extends Violation {}
 
-const addressOf = ({ url }: Request) => ({ host: new URL(url).hostname, port: Number(new URL(url).port) });
+export const addressOf = ({ url }: Request) => ({ host: new URL(url).hostname, port: Number(new URL(url).port) });
 
 /**
  * Adds the broker's log messages to the trace, with virtual timestamps.
  * Side effect: debug logging stays on for the whole process, which slows down later runs.
  */
-function keepTrace(world: World): void {
+export function keepTrace(world: World): void {
   const { trace } = world;
   trace.keepLines();
   configureLog({ level: "debug", format: "text", write: (line) => trace.note(world.now, line.slice(line.indexOf(" ") + 1).trimEnd()) });
@@ -366,7 +366,7 @@ const REPLACEMENTS: ReadonlySet<string> = new Set<ReplacementFault["kind"]>(["ne
 const isReplacement = (fault: Fault): fault is ReplacementFault => REPLACEMENTS.has(fault.kind);
 const isRemoval = (fault: Fault): fault is RemovalFault => fault.kind === "remove" || fault.kind === "keep";
 const isOfVoters = (fault: Fault): fault is VoterFault => fault.kind === "toggleVoter" || fault.kind === "quorumSize";
-const isOfNetwork = (fault: Fault): fault is NetFault => NET_FAULTS.has(fault.kind);
+export const isOfNetwork = (fault: Fault): fault is NetFault => NET_FAULTS.has(fault.kind);
 
 function sumOf(text: string): number {
   let sum = 0;

@@ -11,6 +11,7 @@ import type { Exit, Incarnation, Machine } from "../machine.ts";
 import type { DiskFault, ProcessFault } from "../plan.ts";
 import { ExpectedExits, PATIENCE_MS } from "./expected_exits.ts";
 import type { World } from "../world.ts";
+import { BUCKET_URL } from "./knobs.ts";
 import { ResourceLeakCheck } from "./resource_leak_check.ts";
 
 const REMOVED = /^(?:Cannot start: )?node \d+ was removed from the cluster/;
@@ -41,6 +42,8 @@ export class SupervisedNode {
   #isDamaged = false;
   /** True if a file that the node needs for its start is damaged. The start then fails while the other nodes do not answer. */
   needsOthersToStart = false;
+  /** A node checks a bucket that is new to its cluster, and does not start if that fails. */
+  needsStoreToStart = true;
   /** Only a member is started. A node stops being one when it learns that the cluster has removed it. */
   membership: "not yet" | "member" | "removed" = "member";
   #isGivenUp = false;
@@ -111,6 +114,7 @@ export class SupervisedNode {
         if (process !== this.machine.process) return;
         this.#running = node;
         this.#starts++;
+        this.needsStoreToStart = node.controller.image.bucket === null;
         this.#onStarted(node);
       },
       (error: unknown) => {
@@ -228,7 +232,8 @@ export class SupervisedNode {
       return this.machine.end("process");
     }
     const isUnanswered = this.needsOthersToStart && error instanceof RepairPostponed;
-    const isExplained = isUnanswered || isDiskError(error) && this.#expectedExits.explain(messageOf(error), this.#world.now);
+    const isExplained = isUnanswered || this.needsStoreToStart && isStoreError(error) ||
+      isDiskError(error) && this.#expectedExits.explain(messageOf(error), this.#world.now);
     if (!isExplained) this.#world.fail(`The node refused to start: ${textOf(error)}`);
     this.machine.end("process");
     this.#backOff();
@@ -240,6 +245,10 @@ export class SupervisedNode {
     this.#startAfter(this.#world.draws("supervisor").skewed(RESTART_MS_MIN, RESTART_MS_MAX));
   }
 }
+
+const isStoreError = (error: unknown): boolean =>
+  error instanceof Error && (error.cause instanceof IoFailed || error.cause instanceof DeadlineExceeded) &&
+  error.cause.target.startsWith(BUCKET_URL);
 
 /** Returns whether the error was caused by the disk, not by invalid data. */
 function isDiskError(error: unknown): boolean {

@@ -18,20 +18,24 @@ export interface StoreBehavior {
   /** Share of the writes and deletions that fail for the caller, and take effect up to `lateMsMax` after they were sent. */
   lateShare: number;
   lateMsMax: number;
+  /** The connection of a request without a reply is reset within this time. With Infinity, the caller waits until its deadline. */
+  hangMsMax: number;
 }
 
 /** `silent`: requests get no reply. `down`: connections are refused. `denied`: all access is refused. `readOnly`: changes are refused. */
 export type Outage = "silent" | "down" | "denied" | "readOnly";
 
 export interface StoreRequest {
-  readonly machine: string;
+  readonly machine: Sender;
   readonly op: "put" | "create" | "get" | "list" | "delete";
   /** The key, the prefix of a listing, or the first key of a deletion. */
   readonly key: string;
 }
 
-/** A process that uses the store. */
-type Caller = Owner & { readonly machine: string };
+/** A machine. Machines in different networks may have the same name. */
+interface Sender {
+  readonly name: string;
+}
 
 const NO_FAULTS = { busyShare: 0, lostShare: 0, lateShare: 0 };
 const KEY = /^[\w.-]+(?:\/[\w.-]+)*$/;
@@ -43,7 +47,7 @@ export class SimStore {
   readonly url: string;
   /** The content by key. Tests may read and change it. */
   readonly objects = new Map<string, Uint8Array>();
-  readonly behavior: StoreBehavior = { delayMsMax: 20, pageObjects: 1_000, lateMsMax: 5_000, ...NO_FAULTS };
+  readonly behavior: StoreBehavior = { delayMsMax: 20, pageObjects: 1_000, lateMsMax: 5_000, hangMsMax: Infinity, ...NO_FAULTS };
   /** All requests that were sent, in order. */
   readonly requests: StoreRequest[] = [];
   readonly #world: World;
@@ -85,11 +89,11 @@ export class SimStore {
   }
 
   /** Returns the store as one process sees it. */
-  open(caller: Caller, deadlines: Deadlines): ObjectStore {
+  open(machine: Sender, caller: Owner, deadlines: Deadlines): ObjectStore {
     const { objects, url } = this;
     const call = <T>(op: StoreRequest["op"], key: string, deadline: Deadline, effect: () => T): Promise<T> => {
       if (op !== "list" && !KEY.test(key)) this.#world.fail(`"${key}" is not a valid key of an object`);
-      const request = { machine: caller.machine, op, key };
+      const request = { machine, op, key };
       return deadlines.call<T>(deadline, `${url}/${key}`, (resolver) => caller.alive && this.#send(caller, request, effect, resolver));
     };
     // The bytes are copied when they arrive, so that a caller which changes them too early damages the object.
@@ -130,16 +134,18 @@ export class SimStore {
     return { objects, hasMore: objects.length < keys.length };
   }
 
-  #send<T>(caller: Caller, request: StoreRequest, effect: () => T, resolver: Resolver<T>): void {
+  #send<T>(caller: Owner, request: StoreRequest, effect: () => T, resolver: Resolver<T>): void {
     const [world, draws, behavior] = [this.#world, this.#draws, this.behavior];
     const delayMs = () => draws.skewed(1, behavior.delayMsMax);
     const reply = (send: () => void) => void world.after(delayMs(), "store.reply", caller, send);
     const fail = (code: string, reason: string) =>
       reply(() => resolver.reject(new IoFailed(request.op, `${this.url}/${request.key}`, code, { reason })));
-    const loseReply = () => draws.chance(0.8) && fail("ECONNRESET", "the connection was reset");
+    const reset = () => fail("ECONNRESET", "the connection was reset");
+    const hang = () => behavior.hangMsMax < Infinity && world.after(draws.between(0, behavior.hangMsMax), "store.reset", caller, reset);
+    const loseReply = () => draws.chance(0.8) ? reset() : hang();
     this.requests.push(request);
     const outage = this.#outageOf(request);
-    if (outage === "silent") return;
+    if (outage === "silent") return void hang();
     if (outage === "down") return fail("ECONNREFUSED", "the store refuses connections");
     if (outage !== null) return fail("EACCES", "the store refuses access");
     if (draws.chance(behavior.busyShare)) return fail("EIO", "the store has answered with status 503");
@@ -159,7 +165,7 @@ export class SimStore {
   #outageOf(request: StoreRequest): Outage | null {
     this.#outages = this.#outages.filter(({ until }) => until > this.#world.now);
     const applies = (kind: Outage, machine: string | null) =>
-      (machine ?? request.machine) === request.machine && (kind !== "readOnly" || isChange(request));
+      (machine === null || machine === request.machine.name) && (kind !== "readOnly" || isChange(request));
     return this.#outages.find(({ kind, machine }) => applies(kind, machine))?.kind ?? null;
   }
 }

@@ -27,6 +27,7 @@ const LISTS = [
   "registry",
   "queues",
   "transfer",
+  "bucket",
   "balance",
   "nodes",
   "voters",

@@ -1,0 +1,169 @@
+/** One cluster with its clients. Each site has a network of its own, so that sites share only the bucket. */
+import type { Bucket } from "../../bucket/mod.ts";
+import type { RunningNode } from "../../node/mod.ts";
+import type { Partition } from "../../replication/mod.ts";
+import type { MetadataImage } from "../../state/mod.ts";
+import { networkOptionsOf } from "../broker/knobs.ts";
+import { clientName, nodeName, PORT } from "../broker/names.ts";
+import { Nodes } from "../broker/nodes.ts";
+import { addressOf, isOfNetwork } from "../broker/run.ts";
+import { ClusterChecks } from "../cluster/checks.ts";
+import { PageCacheDisk } from "../disk/disk.ts";
+import { Machine } from "../machine.ts";
+import { Network } from "../net/network.ts";
+import type { DiskFault, Fault, Plan, ProcessFault, WorkloadPlan } from "../plan.ts";
+import type { WorkloadContext } from "../workloads/types.ts";
+import type { World } from "../world.ts";
+import { factsOf, keyOf } from "./content.ts";
+import { Ledger } from "./ledger.ts";
+
+/** Interval at which the site notes the claims and log starts of its nodes. */
+const SAMPLE_MS = 50;
+
+export type Shared = Pick<WorkloadContext, "world" | "count" | "nextRecordId">;
+
+/**
+ * Faults of the cluster tier that do not happen here. A drifting clock makes the age of the copy wrong. The others concern clients, or the
+ * start of a node.
+ */
+const LEFT_OUT: ReadonlySet<Fault["kind"]> = new Set(["drift", "clientPause", "oldCopy", "startFileRot"]);
+
+export function appliesTo(fault: Fault, nodes: number): boolean {
+  if (LEFT_OUT.has(fault.kind)) return false;
+  return nodes > 1 || "node" in fault && fault.node === 1 && fault.kind !== "newDisk" && fault.kind !== "damage";
+}
+
+export class Site {
+  readonly plan: Plan;
+  readonly nodes: Nodes;
+  readonly ledger = new Ledger();
+  readonly checks: ClusterChecks;
+  /** The claim when the first fault began that may take records from the fragile topic. */
+  claimAtLoss: number | null = null;
+  readonly #shared: Shared;
+  readonly #world: World;
+  readonly #network: Network;
+  readonly #controllerClaims = new Map<RunningNode, number>();
+  readonly #partitions = new Set<Partition>();
+  #clients: Machine[] = [];
+  #clientCount = 0;
+  #claim = 0;
+  #metadataIndex = -1;
+  /** Faults of an earlier round have no effect. */
+  #round = 0;
+
+  constructor(shared: Shared, plan: Plan) {
+    this.#shared = shared;
+    this.plan = plan;
+    const world = this.#world = shared.world;
+    this.#network = new Network(world, networkOptionsOf(plan.knobs));
+    this.checks = new ClusterChecks(world);
+    this.nodes = new Nodes(world, this.#network, plan, { hasAdminApi: false, onStarted: (node) => this.#watch(node) });
+    this.nodes.start();
+    this.#sampleRegularly();
+  }
+
+  /** The latest time up to which a node has reported the bucket as complete. */
+  get claim(): number {
+    this.#sample();
+    return this.#claim;
+  }
+  /** The newest metadata of a running node. */
+  get image(): MetadataImage {
+    return this.nodes.running.map(({ controller }) => controller.image).reduce((a, b) => b.index > a.index ? b : a);
+  }
+  get buckets(): readonly Bucket[] {
+    return this.nodes.running.map(({ bucket }) => bucket!);
+  }
+
+  /** Returns the id of a topic if all running nodes agree on it. */
+  idOf(topic: string): string | undefined {
+    const ids = new Set(this.nodes.running.map(({ controller }) => controller.image.topics.get(topic)?.topicId));
+    return ids.size === 1 ? [...ids][0] : undefined;
+  }
+
+  /** Schedules faults, whose times count from now. */
+  inject(faults: readonly Fault[]): void {
+    const round = this.#round;
+    const isOver = () => round !== this.#round;
+    for (const fault of faults) this.#world.after(fault.at, `fault.${fault.kind}`, null, () => isOver() || this.#apply(fault, isOver));
+  }
+
+  heal(): void {
+    this.#round++;
+    this.#network.heal();
+    this.nodes.heal();
+  }
+
+  stopClients(): void {
+    for (const machine of this.#clients.splice(0)) machine.end("process");
+  }
+
+  /** Takes the power from all machines for ever. */
+  destroy(): void {
+    this.#sample();
+    this.#round++;
+    this.stopClients();
+    this.nodes.destroy();
+  }
+
+  contextFor(plan: WorkloadPlan): WorkloadContext {
+    return {
+      ...this.#shared,
+      plan,
+      machine: () => {
+        const name = clientName(++this.#clientCount);
+        this.#clients.push(new Machine(this.#world, name, new PageCacheDisk(this.#world, name), this.#network));
+        return this.#clients.at(-1)!;
+      },
+      bootstrap: Array.from({ length: this.plan.nodes }, (_, at) => `${nodeName(at + 1)}:${PORT}`),
+      http: (machine, request) => this.#network.http({ owner: machine.process!, host: machine.name }, addressOf(request), request),
+      // The ledger replaces the history.
+      record() {},
+      onRunEnd() {},
+      isDurable: () => true,
+    };
+  }
+
+  #apply(fault: Fault, isOver: () => boolean): void {
+    if (isOfNetwork(fault)) this.#network.apply(fault);
+    else if (fault.kind === "damage") this.nodes.damage(fault);
+    else if (fault.kind === "newDisk") {
+      this.claimAtLoss ??= this.claim;
+      this.nodes.replaceDisk(fault, [], () => {});
+    } else this.nodes.apply(fault as ProcessFault | DiskFault, isOver);
+  }
+
+  #watch(node: RunningNode): void {
+    const note = (image: MetadataImage): void => {
+      for (const partition of node.services.partitions.all()) this.#partitions.add(partition);
+      if (image.index <= this.#metadataIndex) return;
+      this.#metadataIndex = image.index;
+      this.ledger.noteMetadata(factsOf(image), this.#world.now);
+    };
+    note(node.controller.image);
+    node.controller.onApplied((_, image) => note(image));
+  }
+
+  #sampleRegularly(): void {
+    this.#world.after(SAMPLE_MS, "site.sample", null, () => {
+      this.#sample();
+      if (this.nodes.machines.length > 0) this.#sampleRegularly();
+    });
+  }
+
+  #sample(): void {
+    for (const node of this.nodes.running) {
+      for (const partition of node.services.partitions.all()) this.#partitions.add(partition);
+      // Only the progress of a controller counts. Other nodes count from their start, or from the arrival of a report that may be late.
+      const { state, ageMs } = node.bucket!.health;
+      const [claim, before] = [this.#world.now - ageMs, this.#controllerClaims.get(node) ?? Infinity];
+      const counts = state === "copying" && node.controller.quorum().leader === node.services.nodeId;
+      this.#controllerClaims.set(node, counts ? claim : Infinity);
+      if (counts && claim > before + 1) this.#claim = Math.max(this.#claim, claim);
+    }
+    // The partitions of processes that have ended still show their last state.
+    const { highestStarts } = this.ledger;
+    for (const one of this.#partitions) highestStarts.set(keyOf(one), Math.max(highestStarts.get(keyOf(one)) ?? 0, one.logStartOffset));
+  }
+}

@@ -1,0 +1,114 @@
+/** The faults of the cluster tier and of an object store, for a cluster that copies itself to a bucket and is restored from it. */
+import { REGISTRY, SECURED } from "../broker/knobs.ts";
+import { BALANCED } from "../cluster/load_balancer.ts";
+import { clusterPlan } from "../cluster/tier.ts";
+import type { Fault, Plan, Tier, WorkloadPlan } from "../plan.ts";
+import { Draws } from "../random.ts";
+import { elections } from "../workloads/elections.ts";
+import { atLeastOne, type Knobs } from "../workloads/knobs.ts";
+import { moves } from "../workloads/moves.ts";
+import { BucketRun, LONG_UNDO_MS } from "./run.ts";
+import { appliesTo } from "./site.ts";
+
+/** Packet loss does not end with the faults. With more, the nodes lose their connections too often for a client to read everything. */
+const LOSS_SHARE_MAX = 0.02;
+
+export const bucketTier: Tier = {
+  name: "bucket",
+
+  plan(seed: number): Plan {
+    const draws = new Draws(seed, "plan/bucket");
+    const base = clusterPlan(seed, "log");
+    const nodes = draws.chance(0.2) ? 1 : base.nodes;
+    const horizonMs = Math.round(draws.between(0.3, 1) * base.horizonMs);
+    const faults = base.faults.filter((fault) => fault.at < horizonMs && appliesTo(fault, nodes));
+    const has = (...kinds: Fault["kind"][]) => faults.some(({ kind }) => kinds.includes(kind));
+    const own = drawWorkload(draws, nodes > 1 && !has("damage") && draws.chance(has("newDisk") ? 0.7 : 0.2), !has("wallJump"));
+    const mover = moves.plan(draws);
+    const hasMoves = nodes > 1 && !has("newDisk", "damage") && draws.chance(0.4);
+    const others = [
+      ...base.workloads.filter(({ kind }) => kind === elections.kind),
+      ...hasMoves ? [{ ...mover, knobs: { ...mover.knobs, lowestMinInSync: 2 } }] : [],
+    ];
+    const knobs: Record<string, number> = { ...base.knobs, ...drawSettings(draws) };
+    if (knobs["net.lossShare"]! > LOSS_SHARE_MAX) knobs["net.lossShare"] = LOSS_SHARE_MAX;
+    return { tier: "bucket", seed, horizonMs, nodes, knobs: without(knobs, UNSUITABLE), workloads: [own, ...others], faults };
+  },
+
+  run: (plan, trace = false) => new BucketRun(plan, trace).run(),
+};
+
+/** Knobs of the cluster tier that need its load balancer, or its number of nodes or clients. */
+const UNSUITABLE = [
+  BALANCED,
+  "default.replication.factor",
+  "max.connections",
+  "max.connection.creation.rate",
+  "producers.per.partition.max",
+];
+
+const without = (knobs: Knobs, names: readonly string[]): Knobs =>
+  Object.fromEntries(Object.entries(knobs).filter(([name]) => !names.includes(name)));
+
+function drawSettings(draws: Draws): Knobs {
+  const packBytes = atLeastOne(draws.skewed(500, 200_000));
+  const sometimes = (name: string, min: number, max: number) => draws.chance(0.6) && { [name]: atLeastOne(draws.skewed(min, max)) };
+  return {
+    [SECURED]: 1,
+    [REGISTRY]: 1,
+    "bucket.lag.ms": atLeastOne(draws.skewed(200, 2_000)),
+    "bucket.undo.ms": draws.chance(0.25) ? LONG_UNDO_MS : atLeastOne(draws.between(1_000, 6_000)),
+    "bucket.packBytes": packBytes,
+    // A merge must be able to make a chunk that is not small.
+    "bucket.smallChunkBytes": atLeastOne(packBytes / draws.between(3, 16)),
+    ...sometimes("bucket.mergeCount", 2, 10),
+    ...sometimes("bucket.deltasMax", 1, 20),
+    "log.segmentBytes": atLeastOne(draws.skewed(300, 4_000)),
+    "log.retention.check.interval.ms": atLeastOne(draws.skewed(100, 1_000)),
+    // The records are older than the defaults of both settings.
+    "log.retention.ms": -1,
+    "producer.id.expiration.ms": 2_000_000_000,
+    "log.cleaner.min.cleanable.ratio": 0.01,
+  };
+}
+
+function drawWorkload(draws: Draws, isFragile: boolean, hasExactClocks: boolean): WorkloadPlan {
+  const flag = (chance: number) => draws.chance(chance) ? 1 : 0;
+  const share = () => draws.chance(0.4) ? draws.skewed(0.02, 0.3) : 0;
+  const isQuiet = flag(0.5);
+  const knobs = {
+    pauseMs: draws.skewed(60, 400),
+    keys: atLeastOne(draws.skewed(2, 20)),
+    tombstoneShare: draws.between(0, 0.5),
+    tombstoneMs: atLeastOne(draws.skewed(1, 1_000)),
+    retentionBytes: atLeastOne(draws.skewed(300, 5_000)),
+    openMs: draws.skewed(20, 2_000),
+    transactors: draws.below(3),
+    workers: flag(0.4),
+    operators: flag(0.7),
+    fragileReplicas: isFragile ? 1 + draws.below(2) : 0,
+    hasExactClocks: hasExactClocks ? 1 : 0,
+    storeDelayMs: draws.skewed(5, 300),
+    pageObjects: draws.pick([2, 7, 1_000]),
+    busyShare: share(),
+    lostShare: share(),
+    lateShare: share(),
+    lateMs: draws.skewed(200, 8_000),
+    outages: flag(0.5) * (1 + draws.below(4)),
+    damages: isQuiet * flag(0.3) * (1 + draws.below(4)),
+    isQuiet,
+    probesOutage: flag(0.2),
+    hangs: flag(0.05),
+    delaysCleanup: flag(0.15),
+    salvages: flag(0.08),
+    grows: flag(0.3),
+    keepsOld: flag(0.3),
+    hasDrill: flag(0.2),
+    restoredNodes: 1 + draws.below(3),
+    hasRestoreFaults: flag(0.5),
+    confirms: flag(0.7),
+    restoresAgain: flag(0.5),
+    isQuietAgain: flag(0.5),
+  };
+  return { kind: "bucket", clients: 1, operations: 1, knobs };
+}

@@ -1,0 +1,71 @@
+/** Planted bugs in the copy to the bucket, and in the restore. */
+import type { PlantedBug } from "./types.ts";
+
+const planted = (name: string, file: string, line: string, wrong: string, seedsMax: number): PlantedBug => (
+  { name, tier: "bucket", file: `lib/bucket/${file}`, line, wrong, seedsMax }
+);
+
+export const PLANTED: readonly PlantedBug[] = [
+  planted(
+    "a restore shows aborted records",
+    "restore/batches.ts",
+    "if (isVisible && header.recordCount > 0)",
+    "if (header.recordCount > 0 && (isVisible || (header.attributes & 0x20) === 0))",
+    40,
+  ),
+  planted(
+    "a round with a failed upload counts as complete",
+    "upload/round.ts",
+    "areAllLed && records.every((log) => this.#isCopied(log))",
+    "areAllLed",
+    200,
+  ),
+  planted(
+    "a restored cluster does not fence the old one",
+    "restore/restorer.ts",
+    "if (!isReadOnly) {",
+    "if (!isReadOnly && loaded.damaged !== null) {",
+    100,
+  ),
+  planted("a drill takes the bucket over", "restore/restorer.ts", "if (!isReadOnly) {", "if (ownerId !== null) {", 60),
+  planted(
+    "a writer ignores that its manifest exists",
+    "objects/store.ts",
+    "if (isCreated) return true;",
+    "if (isCreated || number > 0) return true;",
+    150,
+  ),
+  planted("deleted records stay in shared packs", "upload/plan.ts", "isDamaged || wastefulSinceMs + delayMs <= nowMs", "isDamaged", 40),
+  planted("the sweep leaves orphans", "upload/sweep.ts", "manifestOfPack(name) <= lastNumber", "manifestOfPack(name) === lastNumber", 40),
+  planted(
+    "deletions expire before the undo time",
+    "upload/writer.ts",
+    "atMs + undoMs(this.#context) <= draft.nowMs",
+    "atMs <= draft.nowMs",
+    150,
+  ),
+  planted(
+    "a restore keeps group offsets beyond the end",
+    "restore/group_offsets.ts",
+    "return offset <= end ? null :",
+    "return offset <= Infinity ? null :",
+    200,
+  ),
+  {
+    ...planted(
+      "the copy ignores tombstones that were purged before their upload",
+      "upload/uploader.ts",
+      "cleanedTo, purgeOffset };",
+      "cleanedTo, purgeOffset: 0 };",
+      800,
+    ),
+    also: [{ file: "lib/bucket/upload/survey.ts", line: "purgeOffset: partition.purgeOffset", wrong: "purgeOffset: 0" }],
+  },
+  planted(
+    "records behind an open transaction count as copied",
+    "upload/round.ts",
+    "stableOffset < awaitedOffset",
+    "awaitedOffset < 0",
+    300,
+  ),
+];

@@ -22,7 +22,7 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   planted(
     "a running copy does not read its last batch again",
-    "copy/export.ts",
+    "../protocol/records/copies.ts",
     "return !isRemoved && !(",
     "return false && !isRemoved && !(",
     1_000,

@@ -79,6 +79,9 @@ export async function readContent(client: Client, image: MetadataImage): Promise
   const names = [...image.topics.keys()].filter((name) => !isInternal(name)).sort();
   const hasSchemas = image.topics.has("_schemas");
   await using admin = openAdmin(client.io, patientOptions(client.context));
+  // A transaction without records does not hold up the read, but its marker would still move the end of a partition.
+  const [open] = await admin.listTransactions({ states: ["Ongoing", "PrepareCommit", "PrepareAbort"] });
+  if (open !== undefined) throw new KafkaError("REQUEST_TIMED_OUT", `The transaction of ${open.transactionalId} is open`);
   for (const group of GROUPS) {
     for (const { topic, partition, offset, metadata } of await admin.listGroupOffsets(group)) {
       facts.set(offsetOf(group, topic, partition), `${offset} ${metadata}`);

@@ -54,13 +54,13 @@ export class NodeBucket implements Bucket, Context {
     this.#startedAt = this.#reportedAt = services.io.clock.mono();
     this.#writer = new Writer(this, (report) => this.#publish(report));
     this.#restorer = new Restorer(this);
-    const operator = new OperatorRequests(this, this.#writer, this.#restorer);
+    const operator = new OperatorRequests(this, this.#writer, this.#restorer, () => this.health);
     this.#operations = {
       survey: (request) => survey(services, request),
       upload: (request) => this.#alone("upload", () => upload(this, request)),
       fill: (request) => this.#alone("fill", () => fill(this, request)),
       report: (report) => Promise.resolve(this.#receive(report)),
-      status: () => Promise.resolve(operator.status(this.health)),
+      status: () => Promise.resolve(operator.status()),
       verify: () => Promise.resolve(operator.verify()),
       restoreTopic: (topic) => operator.restoreTopic(topic).then(() => null),
       confirm: ({ topic }) => operator.confirm(topic).then(() => null),

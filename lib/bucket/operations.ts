@@ -18,15 +18,17 @@ export class OperatorRequests {
   readonly #context: Context;
   readonly #writer: Writer;
   readonly #restorer: Restorer;
+  readonly #health: () => BucketHealth;
   #verification: Verification | null = null;
 
-  constructor(context: Context, writer: Writer, restorer: Restorer) {
+  constructor(context: Context, writer: Writer, restorer: Restorer, health: () => BucketHealth) {
+    this.#health = health;
     this.#context = context;
     this.#writer = writer;
     this.#restorer = restorer;
   }
 
-  status(health: BucketHealth): BucketStatus {
+  status(): BucketStatus {
     const { services: { controller }, store } = this.#context;
     const { manifests } = this.#writer;
     const restores = [...controller.image.topics.values()].flatMap(({ name: topic, topicId, restore }): BucketStatus["restores"] => {
@@ -34,7 +36,7 @@ export class OperatorRequests {
       return restore?.isUnconfirmed ? [{ topic, phase: "unconfirmed", bytesLeft: 0, problem: this.#restorer.skippedIn(topicId) }] : [];
     });
     const contents = manifests && contentsOf(store.url, manifests.catalog);
-    return { health, undoMs: undoMs(this.#context), contents, restores, verification: this.#verification };
+    return { health: this.#health(), undoMs: undoMs(this.#context), contents, restores, verification: this.#verification };
   }
 
   verify(): Verification {
@@ -61,7 +63,13 @@ export class OperatorRequests {
     if (as !== name && isProtectedTopic(as)) throw invalid(`${cannot} as "${as}": the cluster stores its own state under this name`);
     await this.#nextRound();
     const { manifests } = this.#writer;
-    if (manifests === null) throw invalid(`${cannot}: this cluster does not write to its bucket now. "barnabas bucket status" shows why`);
+    if (manifests === null) {
+      const { state, problem } = this.#health();
+      if (state !== "copying") throw invalid(`${cannot}: this cluster does not write to its bucket, because it is ${state}`);
+      throw new Refused(
+        refused("KAFKA_STORAGE_ERROR", `${cannot} now: try again later. ${problem ?? "The controller is reading the bucket"}`),
+      );
+    }
     const { catalog: { deletions, topics }, lastNumber } = manifests;
     const matches = ({ metadata }: { readonly metadata: TopicMetadata }) =>
       metadata.name === name && (chosenId ?? metadata.topicId) === metadata.topicId;

@@ -110,6 +110,7 @@ export class Round {
       return topic === undefined ? Promise.resolve({ byKey: new Map(), problem: null }) : surveyLogs(context, [topic.topicId], shortWaitMs);
     };
     const offsets = await surveyOf(OFFSETS_TOPIC);
+    const topicsBefore = new Map(Array.from(controller.image.topics.values(), (topic) => [topic.topicId, topic]));
     // A transaction that has committed offsets may lie behind an open one in the partitions of its results.
     const hasNewOffsets = [...offsets.byKey.values()].some((log) => !this.#isCopied(log));
     const records = await surveyLogs(context, null, hasNewOffsets ? waitMs : shortWaitMs);
@@ -125,8 +126,11 @@ export class Round {
     for (const { metadata } of draft.catalog.topics.values()) {
       const { name, topicId, partitionCount } = metadata;
       const logs = name === OFFSETS_TOPIC ? offsets : name === SCHEMAS_TOPIC ? schemas : records;
+      const olderCount = topicsBefore.get(topicId)?.partitions.length ?? 0;
       for (let partition = 0; partition < partitionCount && hasRecords(metadata); partition++) {
         const log = logs.byKey.get(keyOf({ topicId, partition }));
+        // A partition that was created during the survey belongs to the next round.
+        if (log === undefined && partition >= olderCount) continue;
         if (log === undefined) {
           found.isComplete = false;
           this.problem ??= logs.problem ?? `Cannot copy "${name}-${partition}": it has no working leader. "barnabas doctor" shows why`;

@@ -102,7 +102,7 @@ export class Writer {
     this.#failures = outcome.problem === null ? 0 : this.#failures + 1;
     if (outcome.hasBacklog) return 0;
     const regularMs = startedAt + this.#intervalMs - io.clock.mono();
-    return this.#failures === 0 ? regularMs : Math.min(this.#intervalMs, RETRY_MS * 2 ** (this.#failures - 1));
+    return this.#failures === 0 ? regularMs : Math.min(regularMs, RETRY_MS * 2 ** (this.#failures - 1));
   }
 
   async #open(): Promise<Session> {

@@ -67,7 +67,7 @@ export class OperatorRequests {
       const { state, problem } = this.#health();
       if (state !== "copying") throw invalid(`${cannot}: this cluster does not write to its bucket, because it is ${state}`);
       throw new Refused(
-        refused("KAFKA_STORAGE_ERROR", `${cannot} now: try again later. ${problem ?? "The controller is reading the bucket"}`),
+        refused("BROKER_NOT_AVAILABLE", `${cannot} now: try again later. ${problem ?? "The controller is reading the bucket"}`),
       );
     }
     const { catalog: { deletions, topics }, lastNumber } = manifests;

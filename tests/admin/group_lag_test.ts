@@ -39,6 +39,7 @@ test("groupLag() reads few committed offsets per turn, and omits a group that mo
     isLeader: true,
     isHighWatermarkCurrent: true,
     highWatermark: 5,
+    settings: {},
     checkEpoch: () => null,
   });
   const services = servicesOf({

@@ -12,7 +12,7 @@ const partitionsOf = ({ topics }: MetadataImage) => topics.get("orders")!.partit
 const countOn = (image: MetadataImage, id: number) =>
   partitionsOf(image).filter(({ replicas }) => replicas.some((one) => one === id)).length;
 
-async function set({ bootstrapServers }: TestCluster, name: string, value: string): Promise<void> {
+export async function set({ bootstrapServers }: TestCluster, name: string, value: string): Promise<void> {
   await using admin = await Admin.connect({ bootstrapServers });
   const changes = [{ name, operation: "set", value } as const];
   expect(await admin.alterConfigs([{ resource: { type: "broker", name: "" }, changes }])).toMatchObject([{ ok: true }]);

@@ -10,6 +10,7 @@ import { Broker, type FixtureRecord } from "../../mod.ts";
 import { QUEUE_BEHAVIOURS } from "../queues/live_settings.ts";
 import { nodeOf } from "../support/node_of.ts";
 import { TestClient } from "./client.ts";
+import { BUCKET_BEHAVIOURS } from "./live_bucket_settings.ts";
 import { CLUSTER_BEHAVIOURS } from "./live_cluster_settings.ts";
 
 const MIB = 1 << 20;
@@ -350,6 +351,7 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
     await node.set("metrics.group.lag.max", "0");
     expect(await node.metricRows("barnabas_group_lag_records")).toBe(0);
   },
+  ...BUCKET_BEHAVIOURS,
   ...CLUSTER_BEHAVIOURS,
   ...QUEUE_BEHAVIOURS,
 };

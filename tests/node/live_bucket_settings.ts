@@ -1,0 +1,57 @@
+/** The part of `live_settings_test.ts` that needs a bucket. Each test starts with a value that prevents what it then waits for. */
+import { expect } from "bun:test";
+import { rmSync } from "node:fs";
+import { adminOf, bucketOf, copyAll, deadlineOf, statusOf, TestBucket, valueOf, write } from "../bucket/clusters.ts";
+import type { TestCluster } from "../support/cluster.ts";
+import { removeFolder } from "../support/own_folder.ts";
+import { set } from "./live_cluster_settings.ts";
+
+/** The bucket has one record of `orders`. */
+const withBucket = (body: (cluster: TestCluster, bucket: TestBucket) => Promise<void>) => async () => {
+  const bucket = new TestBucket();
+  try {
+    await using cluster = await bucket.start({}, { topics: [{ name: "orders", partitions: 1, configs: new Map() }] });
+    await write(cluster, "orders", "a");
+    await copyAll(cluster);
+    await body(cluster, bucket);
+  } finally {
+    removeFolder(bucket.folder);
+  }
+};
+
+export const BUCKET_BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
+  "bucket.lag.ms": withBucket(async (cluster, bucket) => {
+    await set(cluster, "bucket.lag.ms", "100");
+    await copyAll(cluster);
+    // Only the timer starts the next round.
+    await write(cluster, "orders", "later");
+    for (let count = 0; !bucket.has("later"); count++) {
+      expect(count).toBeLessThan(10_000);
+      await write(cluster, "orders", "lets time pass");
+    }
+  }),
+  "bucket.undo.ms": withBucket(async (cluster) => {
+    await using admin = await adminOf(cluster);
+    await admin.deleteTopics(["orders"]);
+    const deletionsAfter = async (...minutes: readonly number[]) => {
+      for (const minute of minutes) {
+        cluster.setClockAhead(1, minute * 60_000);
+        await copyAll(cluster);
+      }
+      return (await statusOf(cluster)).contents!.deletions;
+    };
+    expect(await deletionsAfter(1, 2, 3)).toHaveLength(1);
+    await set(cluster, "bucket.undo.ms", "1000");
+    expect(await deletionsAfter(4, 5, 6)).toEqual([]);
+  }),
+  "bucket.restore.skip.damaged": withBucket(async (cluster, bucket) => {
+    await using admin = await adminOf(cluster);
+    await admin.deleteTopics(["orders"]);
+    rmSync(bucket.files("packs")[0]!);
+    const wanted = { topic: "orders", as: "orders", topicId: null, withDeletedRecords: false };
+    valueOf(await bucketOf(cluster).restoreTopic(wanted, deadlineOf(cluster)));
+    await copyAll(cluster, async () => (await statusOf(cluster)).restores[0]!.problem?.includes("damaged or missing") === true);
+    await set(cluster, "bucket.restore.skip.damaged", "true");
+    await cluster.until(({ topics }) => topics.get("orders")!.restore?.source === null);
+  }),
+};

@@ -4,6 +4,7 @@
  */
 import { INT64_MAX, RECORD_BYTES_MAX } from "../protocol/mod.ts";
 import { balanceSettings } from "./balance_settings.ts";
+import { bucketSettings } from "./bucket_settings.ts";
 import { double, durationMs, flag, int, limit, list, long, positive, short, text, type Values } from "./declare.ts";
 import {
   CLEAN_ELECTION,
@@ -185,7 +186,6 @@ const identity = [
     "Further names under which clients reach the HTTP API and the schema registry, for example https://kafka.example.com of a reverse proxy",
     own,
   ),
-  text("backup.dir", "", "Directory for the backups that the HTTP API and the console create and restore. Empty turns this off", own),
   flag("admin.faults.enable", false, "Lets tests make Kafka requests fail, with `/v1/faults`. Refused with TLS, logins or ACLs", {
     ...own,
     flag: "faults",
@@ -528,6 +528,7 @@ export const brokerSettings = [
   ...connections,
   ...groups,
   ...shareSettings,
+  ...bucketSettings,
   ...producers,
   ...transactions,
   ...secretsSettings,
@@ -551,6 +552,7 @@ export const brokerChapters: readonly { readonly title: string; readonly setting
   { title: "Connections and requests", settings: connections },
   { title: "Groups", settings: groups },
   { title: "Share groups", settings: shareSettings },
+  { title: "Bucket", settings: bucketSettings },
   { title: "Producers", settings: producers },
   { title: "Transactions", settings: transactions },
   { title: "Secrets directory", settings: secretsSettings },

@@ -60,6 +60,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "node:*": "the machine",
       "bun:*": "the machine",
       "node-forge": "decrypts PKCS#12 stores and PKCS#8 keys, and encodes certificates",
+      "aws4fetch": "signs requests to S3",
+      "@aws-sdk/credential-provider-node": "finds the credentials of profiles and roles",
       "core-js/*": "functions that Node.js lacks",
     },
   },
@@ -155,6 +157,17 @@ export const MODULES: Readonly<Record<string, Module>> = {
     },
     packages: { "hono": "the type of a request", "@hono/zod-openapi": "validates request bodies" },
   },
+  bucket: {
+    imports: {
+      broker: "the services of a node, and requests to other nodes",
+      config: "its settings, and those that delete records",
+      io: "the object store, deadlines, timers",
+      protocol: "record batches and error names",
+      state: "the metadata image, and the records of groups",
+      telemetry: "logs",
+    },
+    types: { controller: "creates restored topics", replication: "reads and fills partitions" },
+  },
   transfer: {
     imports: {
       client: "reads and writes clusters",
@@ -169,7 +182,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
   admin: {
     imports: {
       client: "chooses the partition for a key, and probes advertised addresses",
-      transfer: "runs backups",
       formats: "types and errors of schemas",
       registry: "serves its REST API, decodes and encodes records",
       broker: "the services that it shows and controls",
@@ -181,6 +193,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       version: "shows the version",
     },
     types: {
+      bucket: "its state and operations",
       controller: "metadata changes, facts of other nodes",
       coordinator: "groups",
       replication: "state of partitions",
@@ -202,6 +215,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       version: "shows the version",
       client: "commands for any Kafka cluster",
       transfer: "`backup`, `restore` and `mirror`",
+      bucket: "`bucket status` and `verify` read a bucket without a cluster",
       formats: "decodes and encodes records",
       protocol: "names of APIs, calculations with offsets",
       sim: "`sim` runs the simulator",
@@ -214,6 +228,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       admin: "preloads the HTTP API, which brokers load on first use",
       client: "workloads use the real client",
       transfer: "runs backups, restores and mirrors",
+      bucket: "checks the content of the bucket",
       formats: "workloads write records with schemas",
       config: "tuning knobs are settings",
       controller: "runs the metadata quorum with several voters",
@@ -235,6 +250,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       [
         "admin",
         "broker",
+        "bucket",
         "config",
         "controller",
         "coordinator",

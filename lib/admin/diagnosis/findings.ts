@@ -3,8 +3,9 @@ import { type EffectiveSettings, lossOfSettings } from "../../config/mod.ts";
 import { ALLOW_LOSS_CONFIG, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { allowLossCommand, isProtectedTopic, ONLY_REPLICA } from "../../state/mod.ts";
 import { VERSION } from "../../version.ts";
+import { bucketFindings } from "./bucket.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
-import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, sampleOf } from "./facts.ts";
+import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, RESTORING, sampleOf } from "./facts.ts";
 import { type Finding, type Fix, fix, nodesText, ordered, sampleText } from "./finding.ts";
 import { queueFindings } from "./queues.ts";
 
@@ -39,7 +40,7 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
   return ordered([
     ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions]
       .flatMap((rule) => [...rule(cluster)]),
-    ...[retention, singleReplicas, throttles, protections, faults].flatMap((rule) => [...rule(cluster)]),
+    ...[retention, singleReplicas, throttles, protections, faults, bucketFindings].flatMap((rule) => [...rule(cluster)]),
     ...[availability, diskState, diskLimits, damage, certificates, queueFindings].flatMap((rule) =>
       brokers.flatMap((broker) => [...rule(broker, cluster)])
     ),
@@ -147,7 +148,9 @@ function* startingNodes(cluster: Cluster): Iterable<Finding> {
       nodes: ids,
       problem: `The start of ${nodesText(ids)} is not complete: ${waitsFor}`,
       impact: "A node serves no clients until it has started",
-      fixes: [fix("Start any missing nodes. A waiting node continues by itself, so do not restart it"), ...mayLackData ? [RESCUE] : []],
+      fixes: waitsFor === RESTORING
+        ? [fix("Wait for the download. The log of the controller shows the progress, and what holds it up")]
+        : [fix("Start any missing nodes. A waiting node continues by itself, so do not restart it"), ...mayLackData ? [RESCUE] : []],
     };
   }
 }

@@ -23,9 +23,9 @@ import { deadLetterRoutes } from "./queues/dead_letter_routes.ts";
 import { deadLetterProblems, localQueues, queueRoutes } from "./queues/queue_routes.ts";
 import { workerRoutes } from "./queues/worker_routes.ts";
 import { aclRoutes } from "./routes/acls.ts";
-import { backupRoutes } from "./routes/backups.ts";
 import { callerRoutes, peerSessionRoutes } from "./routes/caller.ts";
 import { balanceRoutes, removalRoutes } from "./routes/balance.ts";
+import { bucketRoutes } from "./routes/bucket.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { diagnosisRoutes } from "./routes/diagnosis.ts";
@@ -68,6 +68,7 @@ const ABOUT = {
   },
   tags: [
     { name: "cluster", description: "The cluster and its nodes" },
+    { name: "bucket", description: "The copy of the cluster in an object store" },
     { name: "topics", description: "Topics and their partitions" },
     { name: "records", description: "Records of the partitions" },
     { name: "schemas", description: "Subjects and versions of the schema registry" },
@@ -76,7 +77,6 @@ const ABOUT = {
     { name: "transactions", description: "Transactions of producers" },
     { name: "configs", description: "Settings of topics and brokers" },
     { name: "security", description: "Users, ACLs and quotas" },
-    { name: "backups", description: "Backups in a directory of the node" },
     { name: "node", description: "The node that receives the request" },
   ],
   // The empty entry stands for nodes that need no login, and for client certificates.
@@ -98,6 +98,7 @@ export function v1App(context: AdminContext): App {
   removalRoutes(api, context.services);
   diagnosisRoutes(api, context);
   verificationRoutes(api, context);
+  bucketRoutes(api, context);
   leaderRoutes(api, context);
   logRoutes(api, context);
   topicRoutes(api, context.services);
@@ -120,7 +121,6 @@ export function v1App(context: AdminContext): App {
   aclRoutes(api, context.services);
   quotaRoutes(api, context.services);
   nodeRoutes(api, context);
-  backupRoutes(api, context);
   faultRoutes(api, context.history);
 
   const { app } = api;

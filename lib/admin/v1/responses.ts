@@ -1,6 +1,7 @@
 /** Types of the HTTP responses, inferred from the schemas of the routes. The command line and the console import them with `import type`. */
 import type { z } from "@hono/zod-openapi";
 import type { Reply } from "./operation.ts";
+import type * as bucket from "./bucket_schemas.ts";
 import type * as moveProgress from "./move_progress.ts";
 import type * as deadLetters from "./queues/dead_letter_routes.ts";
 import type * as queue from "./queues/queue.ts";
@@ -8,7 +9,6 @@ import type * as queues from "./queues/queue_routes.ts";
 import type * as payload from "./records/payload.ts";
 import type * as searchSchemas from "./records/search_schemas.ts";
 import type * as acls from "./routes/acls.ts";
-import type * as backups from "./routes/backups.ts";
 import type * as balance from "./routes/balance.ts";
 import type * as caller from "./routes/caller.ts";
 import type * as cluster from "./routes/cluster.ts";
@@ -39,6 +39,10 @@ import type * as topicSchemas from "./topic_schemas.ts";
 /** The body that a handler returns for a schema. */
 type Json<Schema extends z.ZodType> = Reply<Schema>["body"];
 
+export type BucketStatus = Json<typeof bucket.BucketStatus>;
+export type BucketVerification = Json<typeof bucket.BucketVerification>;
+export type StartedBucketRestore = Json<typeof bucket.StartedRestore>;
+export type BucketConfirmation = Json<typeof bucket.Confirmation>;
 export type Move = Json<typeof moveProgress.Move>;
 export type Payload = Json<typeof payload.Payload>;
 export type FoundRecords = Json<typeof searchSchemas.FoundRecords>;
@@ -47,8 +51,6 @@ export type Acl = Json<typeof acls.Acl>;
 export type Acls = Json<typeof acls.Acls>;
 export type AclPage = Json<typeof acls.AclPage>;
 export type Decision = Json<typeof acls.Decision>;
-export type BackupPage = Json<typeof backups.BackupPage>;
-export type LatestJob = Json<typeof backups.LatestJob>;
 export type Balance = Json<typeof balance.Balance>;
 export type Leaving = Json<typeof balance.Leaving>;
 export type Pin = Json<typeof balance.Pin>;

@@ -15,7 +15,9 @@ export async function checkAtStart(context: Context): Promise<void> {
   const { services: { io, controller, settings }, store } = context;
   if (controller.image.bucket?.url !== store.url) await checkNewBucket(context);
   else if (!controller.image.bucket.isReadOnly) {
-    void probeUnlessFenced(context).catch((error) => log("error", "Cannot use the bucket", { cause: problemOf(io, error) }));
+    void probeUnlessFenced(context).catch((error) => {
+      if (!context.isClosed) log("error", "Cannot use the bucket", { cause: problemOf(io, error) });
+    });
   }
   const { bucket } = controller.image;
   if (bucket?.url !== store.url) return;

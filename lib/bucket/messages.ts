@@ -1,6 +1,6 @@
 /** The requests between the nodes, and their replies. The controller sends most of them to the leaders of partitions. All are JSON. */
 import type { Uuid } from "../protocol/mod.ts";
-import type { Anchor, Chunk, Pack, PartitionKey } from "./catalog/types.ts";
+import type { Anchor, Chunk, Pack, PartitionKey, RestoredEnds } from "./catalog/types.ts";
 import type { BucketHealth, BucketStatus, TopicToRestore, Verification } from "./types.ts";
 
 /** The state of a log on its leader, which knows its high watermark. */
@@ -34,6 +34,8 @@ export interface UploadResult extends PartitionKey {
   continuesCopy: boolean | null;
   /** The log start, if it has passed an offset that was to be read. Otherwise 0. */
   startOffset: number;
+  /** `Partition.compactingTo` after the last chunk was read. */
+  compactingTo: number;
   /** The stored chunks in order, each with its last batch. They may end before the ranges do. */
   readonly chunks: { readonly chunk: Chunk; readonly anchor: Anchor | null }[];
   problem: string | null;
@@ -57,9 +59,6 @@ export interface FillPiece extends PartitionKey {
   /** The log start afterward. */
   readonly startOffset: number;
 }
-
-/** The restored end of each partition. Group offsets beyond it are moved back. */
-export type TopicEnds = readonly { readonly name: string; readonly topicId: Uuid; readonly ends: readonly number[] }[];
 
 export interface FillFailure {
   readonly topicId: Uuid;
@@ -87,8 +86,8 @@ export interface Operations {
   /** The chunks of each step are in one pack. Begins no new step after `budgetMs`. */
   fill(request: {
     readonly steps: readonly (readonly FillPiece[])[];
-    /** Null unless the whole cluster is restored. */
-    readonly topicEnds: TopicEnds | null;
+    /** Group offsets are moved back to these. Empty unless the whole cluster is restored. */
+    readonly restoredEnds: readonly RestoredEnds[];
     readonly skipsDamaged: boolean;
     readonly budgetMs: number;
   }): Promise<readonly FillFailure[]>;

@@ -165,6 +165,7 @@ export class NodeBucket implements Bucket, Context {
     this.#watching?.cancel();
     this.#writer.loop.close();
     this.#restorer.loop.close();
+    this.store.close();
   }
 
   async call<Name extends keyof Operations>(

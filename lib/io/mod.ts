@@ -21,6 +21,7 @@ export {
 export { MemoryBudget, memoryShare, type MemoryUse, timestampSearchBytes } from "./memory_budget.ts";
 export { MemoryPool, type Reservation } from "./memory_pool.ts";
 export { listAll } from "./objects/listing.ts";
+export { RunningCalls } from "./objects/running_calls.ts";
 export type * from "./objects/types.ts";
 export { SyncGate } from "./sync_gate.ts";
 export { nextTurn } from "./turns.ts";

@@ -115,6 +115,8 @@ export interface Partition {
   /** See `PartitionLog.cleanedTo` and `PartitionLog.purgeOffset`. */
   readonly cleanedTo: number;
   readonly purgeOffset: number;
+  /** Compaction, also one that is running, may have removed records because of any below this offset. */
+  readonly compactingTo: number;
   readonly sizeBytes: number;
   readonly settings: TopicConfig;
 

@@ -164,6 +164,8 @@ export interface PartitionLog extends TopicIdPartition {
   purgeOffset: number;
   /** Compaction has removed all records that a later record below this offset replaces. */
   readonly cleanedTo: number;
+  /** End of the latest compaction that this process has begun. It may have removed records because of any below this offset. */
+  readonly compactingTo: number;
   /**
    * Leader epoch of the latest unclean election after which this log has matched the leader's. 0 if there was none. Replication sets it,
    * and each checkpoint saves it.

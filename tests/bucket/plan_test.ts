@@ -34,14 +34,14 @@ class Copy {
     return this;
   }
 
-  upload(parts: readonly Part[], mayLoseKeys = true): this {
+  upload(parts: readonly Part[], mayLoseKeys = true, compactingTo = Math.max(0, ...parts.map(([, , more]) => more?.cleanedTo ?? 0))): this {
     return this.round((draft) => {
       const chunks = parts.map(([baseOffset, endOffset, more]) => {
         const chunk = { pack: `p${++this.#packCount}`, position: 0, bytes: 100, crc: 0, cleanedTo: 0, purgeOffset: 0, ...more };
         draft.add({ type: "pack", pack: { name: chunk.pack, bytes: chunk.bytes, crc: 0 } });
         return { chunk: { ...chunk, baseOffset, endOffset }, anchor: null };
       });
-      accept(draft, { ...key, continuesCopy: true, startOffset: 0, chunks, problem: null }, mayLoseKeys);
+      accept(draft, { ...key, continuesCopy: true, startOffset: 0, compactingTo, chunks, problem: null }, mayLoseKeys);
     });
   }
 }
@@ -80,6 +80,8 @@ test("accept() takes chunks of a less compacted leader only if they replace all 
 test("accept() keeps an old value while the bucket lacks the record that has replaced it", () => {
   expect(new Copy([0, 10]).upload([[0, 10, { cleanedTo: 11 }]], false).ranges).toBe("0-10@p1");
   expect(new Copy([0, 10]).upload([[0, 10, { cleanedTo: 10 }]], false).ranges).toBe("0-10@p2");
+  // The first compaction is still running.
+  expect(new Copy([0, 10]).upload([[0, 10]], false, 11).ranges).toBe("0-10@p1");
   expect(new Copy([0, 10]).upload([[10, 20, { cleanedTo: 21 }]], false).ranges).toBe("0-10@p1 10-20@p2");
 });
 

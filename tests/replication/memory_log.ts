@@ -49,6 +49,7 @@ export class MemoryLog implements PartitionLog {
   durableEndOffset = 0;
   purgeOffset = 0;
   cleanedTo = 0;
+  compactingTo = 0;
   uncleanEpoch = 0;
   unverified = null;
   #committedEnd = 0;

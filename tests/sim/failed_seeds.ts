@@ -17,7 +17,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   registry: [5060],
   queues: [37, 40],
   transfer: [44, 1798550524078, 1798553810023],
-  bucket: [92],
+  bucket: [92, 1798642558433, 1798642558581, 1798642559075],
   handover: [1000004, 1798583083724],
   failover: [1798274987121, 1798318801380, 5271],
   unclean: [53, 82, 1798352134290, 1161, 1857, 2612, 1798585058850],

@@ -66,6 +66,7 @@ function lockScene() {
     const state = { isCutOff: false, sleptMs: 0 };
     const reached = async <T>(use: () => T) => state.isCutOff ? Promise.reject(new IoFailed("use", "store", "ECONNRESET")) : use();
     const store: ObjectStore = {
+      close() {},
       url: "s3://bucket",
       put: (key, bytes) => reached(() => void objects.set(key, bytes)),
       create: (key, bytes) => reached(() => !objects.has(key) && objects.set(key, bytes).has(key)),

@@ -1,10 +1,10 @@
 /** Brings the metadata in the catalog up to date with that of the cluster. */
 import type { EffectiveSettings } from "../../config/mod.ts";
 import { type Io, nextTurn } from "../../io/mod.ts";
-import { TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { type MetadataImage, QUOTA_KEYS, SCRAM_MECHANISMS, targetReplicas, type TopicImage, VERSION_FEATURE } from "../../state/mod.ts";
-import type { Draft } from "./catalog.ts";
-import { endOf, type Entry, hasRecords, type Settings, type TopicMetadata } from "./types.ts";
+import type { Catalog, Draft } from "./catalog.ts";
+import { endOf, type Entry, hasRecords, manifestOfPack, type RestoredEnds, type Settings, type TopicMetadata } from "./types.ts";
 
 /** Settings that fit only the nodes of one cluster, or only one restore. */
 const NOT_COPIED = /\.throttled\.(replicas|rate)$|^controller\.quorum\.size$|^bucket\.restore\./;
@@ -61,6 +61,7 @@ function settingsOf(values: EffectiveSettings): Settings {
 /** Reads the image before it waits for the first time. */
 export async function updateEntries(io: Io, draft: Draft, image: MetadataImage, cleanupDefaults: EffectiveSettings): Promise<void> {
   const stale = new Set(draft.catalog.entries.keys());
+  for (const [key, entry] of draft.catalog.entries) if (entry.type === "restoredEnds" && applies(entry, draft.catalog)) stale.delete(key);
   for (const [at, [parts, entry]] of [...entriesOf(image, cleanupDefaults)].entries()) {
     if ((at + 1) % ENTRIES_PER_TURN === 0) await nextTurn(io);
     const key = JSON.stringify([entry.type, ...parts]);
@@ -68,6 +69,11 @@ export async function updateEntries(io: Io, draft: Draft, image: MetadataImage, 
     if (!isEqual(entry, draft.catalog.entries.get(key))) draft.add({ type: "entry", key, entry });
   }
   for (const key of stale) draft.add({ type: "entry", key, entry: null });
+}
+
+function applies({ manifestNumber }: RestoredEnds, { topics }: Catalog): boolean {
+  const offsets = [...topics.values()].find(({ metadata }) => metadata.name === OFFSETS_TOPIC);
+  return offsets?.partitions.some(({ chunks }) => chunks.some(({ pack }) => manifestOfPack(pack) < manifestNumber)) ?? false;
 }
 
 /** Yields each entry with the values that identify it. */

@@ -26,6 +26,11 @@ export interface Chunk {
   readonly purgeOffset: number;
 }
 
+export const NUMBER_DIGITS = 12;
+
+/** Returns the number of the manifest that adds a pack. Its name begins with that. */
+export const manifestOfPack = (name: string): number => Number(name.slice(0, NUMBER_DIGITS));
+
 /** An object with chunks. */
 export interface Pack {
   readonly name: string;
@@ -70,9 +75,21 @@ export interface TopicCopy {
   readonly partitions: readonly PartitionCopy[];
 }
 
+/**
+ * The ends of all partitions at a restore. It has moved the group offsets back to them, but the packs from before it still have the old
+ * offsets. With those, a second restore would skip the records that were written in between.
+ */
+export interface RestoredEnds {
+  readonly type: "restoredEnds";
+  /** Applies to the packs of manifests before this one. */
+  readonly manifestNumber: number;
+  readonly topics: readonly { readonly name: string; readonly topicId: Uuid; readonly ends: readonly number[] }[];
+}
+
 /** A part of the metadata that belongs to no topic. */
 export type Entry =
   | AccessRecord
+  | RestoredEnds
   | {
     readonly type: "settings";
     readonly resource: "broker" | "group" | "client-metrics";

@@ -1,5 +1,6 @@
 /** The objects of a bucket: their keys, the time limits of requests, and the check of permissions. */
 import { type Deadline, DeadlineExceeded, type Io, listAll, type ObjectStore } from "../../io/mod.ts";
+import { NUMBER_DIGITS } from "../catalog/types.ts";
 import { BucketUnusable, REQUEST_OP } from "../errors.ts";
 
 /** Time for a request without its bytes, and the lowest speed in bytes per millisecond at which they may be transferred. */
@@ -9,7 +10,6 @@ const SPEED_MIN = 256;
 const MANIFEST_BYTES = 32 * 1024 * 1024;
 const PACK_SHARE_MIN = 1 / 16;
 const DELETES_MAX = 1_000;
-const NUMBER_DIGITS = 12;
 const PROBE = "probe";
 
 const digits = (number: number): string => String(number).padStart(NUMBER_DIGITS, "0");
@@ -18,7 +18,6 @@ export const manifestKey = (number: number): string => `manifests/${digits(numbe
 export const packKey = (name: string): string => `packs/${name}`;
 /** Only the manifest with this number may add the pack. So a pack that this manifest lacks will never be used. */
 export const packName = (manifestNumber: number, random: string): string => `${digits(manifestNumber)}-${random}`;
-export const manifestOfPack = (name: string): number => Number(name.slice(0, NUMBER_DIGITS));
 
 /** All calls throw `IoFailed` or `DeadlineExceeded`. */
 export class Store {
@@ -33,6 +32,10 @@ export class Store {
 
   get url(): string {
     return this.#objects.url;
+  }
+
+  close(): void {
+    this.#objects.close();
   }
 
   async putPack(name: string, bytes: Uint8Array): Promise<void> {

@@ -2,13 +2,14 @@
 import { type Deadline, nextTurn } from "../../io/mod.ts";
 import { baseOffsetOf, type KafkaErrorName, OFFSETS_TOPIC } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
+import { manifestOfPack } from "../catalog/types.ts";
 import { type Context, log, PACKS_IN_MEMORY } from "../context.ts";
 import { BucketUnusable, problemOf, SKIP_ADVICE, StepFailed } from "../errors.ts";
 import type { FillFailure, FillPiece, RequestOf } from "../messages.ts";
 import { decodeChunk } from "../objects/chunk.ts";
 import { packKey, readingAhead } from "../objects/store.ts";
 import { appendsOf, type ChunkContent, restoredBatches } from "./batches.ts";
-import { RestoredEnds } from "./group_offsets.ts";
+import { OffsetLimits } from "./group_offsets.ts";
 
 const COMMIT_MS = 30_000;
 /** Size of the appends after which the filler waits for their commit. */
@@ -20,11 +21,11 @@ const NOTHING: ChunkContent = { batches: new Uint8Array(0), trailer: { aborted: 
 /** Returns the first failure of each topic and kind. The caller learns the progress from the ends of the logs. */
 export async function fill(
   context: Context,
-  { steps, topicEnds, skipsDamaged, budgetMs }: RequestOf<"fill">,
+  { steps, restoredEnds, skipsDamaged, budgetMs }: RequestOf<"fill">,
 ): Promise<readonly FillFailure[]> {
   const { io } = context.services;
   const endsAt = io.clock.mono() + budgetMs;
-  const filler = new Filler(context, topicEnds && new RestoredEnds(topicEnds));
+  const filler = new Filler(context, restoredEnds.map((ends) => new OffsetLimits(ends)));
   const failures = new Map<string, FillFailure>();
   const report = ({ topicId }: FillPiece, kind: FillFailure["kind"], problem: string) => {
     if (!failures.has(`${topicId} ${kind}`)) failures.set(`${topicId} ${kind}`, { topicId, kind, problem });
@@ -69,13 +70,13 @@ function damageOf({ services }: Context, { topicId, partition, chunk }: FillPiec
 
 class Filler {
   readonly #context: Context;
-  readonly #ends: RestoredEnds | null;
+  readonly #limits: readonly OffsetLimits[];
   readonly #uncommitted = new Set<Partition>();
   #uncommittedBytes = 0;
 
-  constructor(context: Context, ends: RestoredEnds | null) {
+  constructor(context: Context, limits: readonly OffsetLimits[]) {
     this.#context = context;
-    this.#ends = ends;
+    this.#limits = limits;
   }
 
   /** Can be repeated, because it appends only what the log lacks. @throws {StepFailed} @throws {BucketUnusable} */
@@ -85,10 +86,11 @@ class Filler {
     const { logEndOffset: logEnd } = partition;
     if (logEnd < endOffset) {
       const target = { logEnd, leaderEpoch: Math.max(0, partition.epochAt(logEnd - 1)), baseOffset: chunk?.baseOffset ?? 0, endOffset };
-      const batches = restoredBatches(content(), target);
-      for (const records of appendsOf(partition.topic === OFFSETS_TOPIC ? this.#ends?.limit(batches) ?? batches : batches)) {
-        await this.#append(piece, records);
+      let batches = restoredBatches(content(), target);
+      for (const limits of partition.topic === OFFSETS_TOPIC && chunk !== null ? this.#limits : []) {
+        if (manifestOfPack(chunk!.pack) < limits.manifestNumber) batches = limits.limit(batches);
       }
+      for (const records of appendsOf(batches)) await this.#append(piece, records);
     }
     if (startOffset <= partition.logStartOffset) return;
     await this.commit();

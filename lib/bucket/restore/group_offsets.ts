@@ -13,15 +13,19 @@ import {
 } from "../../protocol/mod.ts";
 import { decodeGroupRecord, encodeGroupRecord, type GroupRecord } from "../../state/groups/mod.ts";
 import { decodeWindow, encodeWindow, windowBelow } from "../../state/share/mod.ts";
-import type { TopicEnds } from "../messages.ts";
+import type { RestoredEnds } from "../catalog/types.ts";
 
 const LAST_OFFSET_DELTA_AT = 23;
 
-export class RestoredEnds {
-  readonly #byName: ReadonlyMap<string, TopicEnds[number]>;
-  readonly #byId: ReadonlyMap<string, TopicEnds[number]>;
+type TopicEnds = RestoredEnds["topics"][number];
 
-  constructor(topics: TopicEnds) {
+export class OffsetLimits {
+  readonly manifestNumber: number;
+  readonly #byName: ReadonlyMap<string, TopicEnds>;
+  readonly #byId: ReadonlyMap<string, TopicEnds>;
+
+  constructor({ manifestNumber, topics }: RestoredEnds) {
+    this.manifestNumber = manifestNumber;
     this.#byName = new Map(topics.map((topic) => [topic.name, topic]));
     this.#byId = new Map(topics.map((topic) => [topic.topicId, topic]));
   }

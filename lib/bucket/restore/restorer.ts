@@ -6,12 +6,11 @@ import { OFFSETS_TOPIC, type Uuid } from "../../protocol/mod.ts";
 import { type BucketImage, movesForReplicationFactor, targetReplicas, type TopicImage } from "../../state/mod.ts";
 import { type Catalog, Draft, indexAt } from "../catalog/catalog.ts";
 import { sizeOf } from "../catalog/contents.ts";
-import { keyOf } from "../catalog/types.ts";
+import { keyOf, type RestoredEnds } from "../catalog/types.ts";
 import { activeBrokers, type Context, FINISH_MS, isController, log, STEP_MS, valueOf } from "../context.ts";
 import { BucketUnusable, problemOf, StepFailed } from "../errors.ts";
 import { type LedLog, surveyLogs } from "../logs.ts";
 import { Loop } from "../loop.ts";
-import type { TopicEnds } from "../messages.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
 import { restoreMetadata } from "./metadata.ts";
 import { fillSteps, isFilled, sourceEnd } from "./plan.ts";
@@ -195,9 +194,9 @@ export class Restorer {
 
     const { bucket, topics: byName } = controller.image;
     const needsEnds = bucket?.isRestoring === true && byName.get(OFFSETS_TOPIC)?.restore?.source;
-    const topicEnds = needsEnds ? endsOf(await this.#catalogAt(bucket.restoredManifest)) : null;
+    const restoredEnds = needsEnds ? allEnds(await this.#catalogAt(bucket.restoredManifest)) : [];
     const replies = await Promise.all(Array.from(Map.groupBy(open, ({ log }) => log.leader), ([leader, ofLeader]) => {
-      const request = { steps: fillSteps(ofLeader), topicEnds, skipsDamaged: settings.bucketRestoreSkipDamaged, budgetMs: FILL_MS };
+      const request = { steps: fillSteps(ofLeader), restoredEnds, skipsDamaged: settings.bucketRestoreSkipDamaged, budgetMs: FILL_MS };
       return this.#context.call(leader, "fill", request, FILL_MS + FINISH_MS);
     }));
     for (const { topicId, kind, problem } of replies.flatMap((row) => row.ok ? row.value : [])) {
@@ -244,13 +243,13 @@ export class Restorer {
 /** Returns the changes with which a restored cluster continues the copy. */
 function takeOver(draft: Draft): Draft {
   const { topics, packs } = draft.catalog;
-  // Also a manifest without any other change must be written.
-  draft.add({ type: "entry", key: "", entry: null });
+  const entry = endsOf(draft.catalog);
+  draft.add({ type: "entry", key: JSON.stringify([entry.type, entry.manifestNumber]), entry });
   for (const [topicId, { metadata, partitions }] of topics) {
     for (const [partition, { anchor, chunks }] of partitions.entries()) {
       // The restored batches differ from the uploaded ones.
       if (anchor !== null) draft.add({ type: "anchor", topicId, partition, anchor: null });
-      // The restore moves group offsets back. A second restore must not find the old ones, which would skip new records.
+      // The entry above is needed until the group offsets are uploaded again.
       for (const { pack: name } of metadata.name === OFFSETS_TOPIC ? chunks : []) {
         if (packs.get(name)!.wastefulSinceMs !== 0) draft.add({ type: "pack", pack: { ...packs.get(name)!, wastefulSinceMs: 0 } });
       }
@@ -259,5 +258,16 @@ function takeOver(draft: Draft): Draft {
   return draft;
 }
 
-const endsOf = ({ topics }: Catalog): TopicEnds =>
-  Array.from(topics.values(), ({ metadata: { name, topicId }, partitions }) => ({ name, topicId, ends: partitions.map(sourceEnd) }));
+function endsOf({ header, topics: all }: Catalog): RestoredEnds {
+  const topics = Array.from(
+    all.values(),
+    ({ metadata: { name, topicId }, partitions }) => ({ name, topicId, ends: partitions.map(sourceEnd) }),
+  );
+  return { type: "restoredEnds", manifestNumber: header!.number + 1, topics };
+}
+
+/** Returns the ends of earlier restores, and of this one. */
+const allEnds = (catalog: Catalog): readonly RestoredEnds[] => [
+  ...[...catalog.entries.values()].filter((entry) => entry.type === "restoredEnds"),
+  endsOf(catalog),
+];

@@ -126,15 +126,18 @@ export function accept(draft: Draft, result: UploadResult, mayLoseKeys: boolean)
   moveStart(draft, result, result.startOffset);
   const copy = draft.catalog.copyOf(result)!;
   const uploaded = result.chunks.filter(({ chunk }) => chunk.endOffset > copy.startOffset);
-  for (const { chunk, anchor } of uploaded.slice(0, acceptedCount(copy, uploaded.map(({ chunk }) => chunk), mayLoseKeys))) {
+  const neededEnd = mayLoseKeys ? 0 : result.compactingTo;
+  for (const { chunk, anchor } of uploaded.slice(0, acceptedCount(copy, uploaded.map(({ chunk }) => chunk), neededEnd))) {
     const isAtEnd = chunk.endOffset >= endOf(copy);
     draft.add({ type: "chunk", topicId, partition, chunk });
     if (isAtEnd) draft.add({ type: "anchor", topicId, partition, anchor });
   }
 }
 
-function acceptedCount(copy: PartitionCopy, uploaded: readonly Chunk[], mayLoseKeys: boolean): number {
-  const isCompacted = uploaded.some(({ cleanedTo }) => cleanedTo > 0) || copy.chunks.some(({ purgeOffset }) => purgeOffset > 0);
+/** @param neededEnd where the copy must end before chunks may replace others. */
+function acceptedCount(copy: PartitionCopy, uploaded: readonly Chunk[], neededEnd: number): number {
+  const isCompacted = neededEnd > 0 || uploaded.some(({ cleanedTo }) => cleanedTo > 0) ||
+    copy.chunks.some(({ purgeOffset }) => purgeOffset > 0);
   if (!isCompacted) return uploaded.length;
   const trial = { ...copy, chunks: [...copy.chunks] };
   const onlyAppends = uploaded[0]?.baseOffset === endOf(copy);
@@ -142,7 +145,7 @@ function acceptedCount(copy: PartitionCopy, uploaded: readonly Chunk[], mayLoseK
   for (const [at, chunk] of uploaded.entries()) {
     invariant(fits(trial, chunk), "a leader uploads the ranges that it was asked for");
     overwrite(trial.chunks, chunk.baseOffset, chunk.endOffset, chunk);
-    if (keepsDeletions(trial.chunks) && (mayLoseKeys || onlyAppends || chunk.cleanedTo <= endOf(trial))) count = at + 1;
+    if (keepsDeletions(trial.chunks) && (onlyAppends || neededEnd <= endOf(trial))) count = at + 1;
   }
   return count;
 }

@@ -188,7 +188,7 @@ export class Round {
       for (const pack of packs) draft.add({ type: "pack", pack });
       for (const [at, result] of results.entries()) {
         accept(draft, result, areNew && hasBacklog);
-        if (areNew) this.#cleanedTo.set(keyOf(result), result.chunks.at(-1)?.chunk.cleanedTo ?? 0);
+        if (areNew) this.#cleanedTo.set(keyOf(result), result.compactingTo);
         if (result.continuesCopy !== null) this.#memory.comparedIn.set(keyOf(result), jobs[at]!.leaderEpoch);
         const { name } = draft.catalog.topics.get(result.topicId)!.metadata;
         if (result.problem !== null) this.problem ??= `Cannot copy "${name}-${result.partition}": ${result.problem}`;

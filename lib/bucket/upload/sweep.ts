@@ -1,9 +1,10 @@
 /** Compares the objects of the bucket with the catalog: deletes those that no manifest needs any more, and finds those that are missing. */
 import { invariant } from "../../io/mod.ts";
+import { manifestOfPack } from "../catalog/types.ts";
 import type { Damage } from "../objects/inspect.ts";
 import { numbersFrom } from "../objects/load.ts";
 import type { ManifestLog } from "../objects/manifest_log.ts";
-import { manifestKey, manifestOfPack, packKey, type Store } from "../objects/store.ts";
+import { manifestKey, packKey, type Store } from "../objects/store.ts";
 
 export interface Swept extends Damage {
   /** The keys to delete. */

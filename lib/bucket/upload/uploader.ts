@@ -57,7 +57,15 @@ export async function upload(context: Context, { manifestNumber, jobs, budgetMs 
   const queue = jobs.map((job): Task => ({
     job,
     ranges: [...job.ranges],
-    result: { topicId: job.topicId, partition: job.partition, continuesCopy: null, startOffset: 0, chunks: [], problem: null },
+    result: {
+      topicId: job.topicId,
+      partition: job.partition,
+      continuesCopy: null,
+      startOffset: 0,
+      compactingTo: 0,
+      chunks: [],
+      problem: null,
+    },
   }));
   const results = queue.map(({ result }) => result);
   const packs: Pack[] = [];
@@ -174,6 +182,7 @@ async function addChunk(context: Context, task: Task, pack: OpenPack): Promise<v
   const [crc, { purgeOffset }] = [crc32c(pack.buffer, position, pack.length), partition];
   const chunk = { pack: pack.name, position, bytes: pack.length - position, crc, baseOffset, endOffset: offset, cleanedTo, purgeOffset };
   pack.chunks.push({ task, chunk, anchor });
+  result.compactingTo = partition.compactingTo;
   if (offset < end) ranges.unshift({ from: offset, end });
 }
 

@@ -44,4 +44,6 @@ export interface ObjectStore {
   ): Promise<{ readonly objects: readonly StoredObject[]; readonly hasMore: boolean }>;
   /** Deletes objects, with as few requests as possible. A missing key is no error. */
   delete(keys: readonly string[], deadline: Deadline): Promise<void>;
+  /** Fails the running calls and all later ones, so that a store that hangs does not keep the process alive. */
+  close(): void;
 }

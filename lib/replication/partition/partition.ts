@@ -189,6 +189,9 @@ export class LocalPartition implements Partition {
   get cleanedTo(): number {
     return Math.max(this.#log.cleanedTo, this.#log.purgeOffset);
   }
+  get compactingTo(): number {
+    return Math.min(this.lastStableOffset, Math.max(this.cleanedTo, this.#log.compactingTo));
+  }
   get sizeBytes(): number {
     return this.#log.sizeBytes;
   }

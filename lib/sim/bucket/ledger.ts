@@ -126,8 +126,12 @@ export class Ledger {
     return deletion === undefined ? null : `has records that were deleted before offset ${deletion.offset}`;
   }
 
+  #deletedTo(key: string): number {
+    return Math.max(0, ...this.deletions.filter((one) => one.key === key).map(({ offset }) => offset));
+  }
+
   /** Describes a gap, or a record that is missing although it is older than `claim`. @param key the partition that was copied. */
-  missingRecord({ records, start, end, isCompacted }: PartitionContent, key: string, claim: number): string | null {
+  missingRecord({ records, start, end, isCompacted }: PartitionContent, key: string, claim: number, isUndo = false): string | null {
     const ids = new Map(records.map(({ offset, id }) => [offset, id]));
     const latest = latestByKey(records);
     const tombstones = [...this.records.values()].filter(({ isTombstone, mayAppear }) => isTombstone && mayAppear);
@@ -137,6 +141,8 @@ export class Ledger {
       const record = `${id} at offset ${offset}, acknowledged at ${ackedAt.toFixed(0)} with the claim at ${claim.toFixed(0)}`;
       if (offset >= end && ackedAt < claim) return `ends before ${record}`;
       if (offset >= end || ids.get(offset) === id) continue;
+      // An undo lacks the records that were deleted before their upload.
+      if (isUndo && !ids.has(offset) && ackedAt >= claim && offset < this.#deletedTo(key)) continue;
       if (!isCompacted || ids.has(offset)) return `lacks ${record}`;
       const kept = latest.get(recordKey);
       if (kept !== undefined && kept.offset > offset) continue;

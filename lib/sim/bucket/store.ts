@@ -2,7 +2,7 @@
  * A simulated object store. A world has one for each URL, and it outlives all machines. Requests take virtual time. Without faults they
  * succeed. With faults they fail in all ways that `ObjectStore` allows.
  */
-import { type Deadline, type Deadlines, IoFailed, type ObjectStore, type Resolver } from "../../io/mod.ts";
+import { type Deadline, type Deadlines, IoFailed, type ObjectStore, type Resolver, RunningCalls } from "../../io/mod.ts";
 import type { Draws } from "../random.ts";
 import type { Owner, World } from "../world.ts";
 
@@ -91,15 +91,20 @@ export class SimStore {
   /** Returns the store as one process sees it. */
   open(machine: Sender, caller: Owner, deadlines: Deadlines): ObjectStore {
     const { objects, url } = this;
+    const calls = new RunningCalls(deadlines, url);
     const call = <T>(op: StoreRequest["op"], key: string, deadline: Deadline, effect: () => T): Promise<T> => {
       if (op !== "list" && !KEY.test(key)) this.#world.fail(`"${key}" is not a valid key of an object`);
       const request = { machine, op, key };
-      return deadlines.call<T>(deadline, `${url}/${key}`, (resolver) => caller.alive && this.#send(caller, request, effect, resolver));
+      return calls.run(
+        deadline,
+        () => new Promise<T>((resolve, reject) => caller.alive && this.#send(caller, request, effect, { resolve, reject })),
+      );
     };
     // The bytes are copied when they arrive, so that a caller which changes them too early damages the object.
     const write = (key: string, bytes: Uint8Array) => void objects.set(key, new Uint8Array(bytes));
     return {
       url,
+      close: () => calls.close(),
       put: (key, bytes, deadline) => call("put", key, deadline, () => write(key, bytes)),
       create: (key, bytes, deadline) =>
         call("create", key, deadline, () => {

@@ -102,7 +102,7 @@ export async function checkUndo(client: Client, site: Site, undo: Undo, undos: S
       const copied = [...site.ledger.records.values()].flatMap(({ place }) =>
         place?.key === key && place.ackedAt < undo.claim ? place.offset : []
       );
-      const problem = site.ledger.missingRecord({ ...one, start: Math.min(one.start, ...copied) }, key, undo.claim);
+      const problem = site.ledger.missingRecord({ ...one, start: Math.min(one.start, ...copied) }, key, undo.claim, true);
       if (problem !== null) world.fail(`undo: ${one.topic}-${one.partition} (${one.start} to ${one.end}) ${problem}`);
     }
     site.ledger.adopt({ partitions, facts: new Map() }, world.now);

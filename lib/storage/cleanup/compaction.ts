@@ -62,6 +62,7 @@ export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | 
   if (!isDue) return null;
   // The checkpoint before the compaction makes the new offset durable before any tombstone below it is removed.
   if (!log.settings.keepsTombstones) log.purgeOffset = Math.max(log.purgeOffset, log.cleanedTo);
+  log.compactingTo = Math.max(log.compactingTo, endOffset);
   return { log, segments, endOffset, truncations: log.truncations };
 }
 

@@ -101,6 +101,7 @@ export class StoredLog implements PartitionLog, Participant {
   readonly syncs: LogSyncs;
   /** Sequence number of the last WAL frame included in the restored state, or -1. Recovery replays only later frames for this log. */
   recoveredTo = -1;
+  compactingTo = 0;
   groupCommit: GroupCommit | null = null;
   groupCommitSlot = 0;
   readonly #dependencies: LogDependencies;

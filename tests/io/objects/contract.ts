@@ -26,6 +26,15 @@ export function objectStoreContract(
   open: (name: string) => Promise<ObjectStore>,
   fill: (name: string, keys: readonly string[]) => unknown,
 ): void {
+  test(`${title} fails running and later calls when it is closed`, async () => {
+    const store = await open("closed");
+    const running = store.get("a", soon());
+    store.close();
+    await expect(running).rejects.toMatchObject({ code: "ECANCELED" });
+    await expect(store.put("a", bytesOf("a"), soon())).rejects.toMatchObject({ code: "ECANCELED" });
+    expect(await keysIn(await open("closed"), "")).toEqual([]);
+  });
+
   test(`${title} stores, replaces and deletes objects`, async () => {
     const store = await open("basic");
     expect([await textIn(store, "a/b"), await keysIn(store, "")]).toEqual([null, []]);

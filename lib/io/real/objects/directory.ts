@@ -11,6 +11,7 @@ import type { Deadline } from "../../deadline.ts";
 import { IoFailed } from "../../errors.ts";
 import type { Disk } from "../../io.ts";
 import type { ObjectStore, StoredObject } from "../../objects/types.ts";
+import { RunningCalls } from "../../objects/running_calls.ts";
 import { SyncGate } from "../../sync_gate.ts";
 import { createRealDisk } from "../disk.ts";
 import { checkKeys, isKey, KEYS_MAX, OBJECT_BYTES_MAX } from "./keys.ts";
@@ -48,6 +49,7 @@ export class DirectoryStore implements ObjectStore {
   readonly #machine: Machine;
   readonly #disk: Disk;
   readonly #gate: SyncGate;
+  readonly #calls: RunningCalls;
   /** A folder that has existed and must not disappear. `#incoming` is preferred, because an unmounted root is still an empty directory. */
   #seen: string | null = null;
   #cleanedAt = -Infinity;
@@ -59,6 +61,7 @@ export class DirectoryStore implements ObjectStore {
     this.#machine = machine;
     this.#disk = createRealDisk(machine.deadlines);
     this.#gate = new SyncGate(machine.deadlines, 1, url);
+    this.#calls = new RunningCalls(machine.deadlines, url);
   }
 
   get #step(): Deadline {
@@ -102,6 +105,10 @@ export class DirectoryStore implements ObjectStore {
     });
   }
 
+  close(): void {
+    this.#calls.close();
+  }
+
   async #run<T>(op: string, keys: readonly string[], deadline: Deadline, work: () => Promise<T>): Promise<T> {
     checkKeys(this.url, keys);
     const explained = () =>
@@ -110,7 +117,7 @@ export class DirectoryStore implements ObjectStore {
         const reason = `${ADVICE[code] ?? "check the directory and its file system"} (${code})`;
         throw new IoFailed(op, this.url, code === "EPERM" || code === "EROFS" ? "EACCES" : code, { cause: error, reason });
       });
-    return await this.#machine.deadlines.guard(deadline, this.url, this.#gate.run(deadline, explained));
+    return await this.#calls.run(deadline, () => this.#gate.run(deadline, explained));
   }
 
   /** Returns false if `publish` finds that the key exists. */

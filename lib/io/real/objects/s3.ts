@@ -37,6 +37,10 @@ export class S3Store implements ObjectStore {
     return this.#write(key, bytes, deadline, true);
   }
 
+  close(): void {
+    this.#client.calls.close();
+  }
+
   async #write(key: string, body: Uint8Array, deadline: Deadline, isConditional: boolean): Promise<boolean> {
     checkKeys(this.url, [key]);
     return await this.#client.send<boolean>({

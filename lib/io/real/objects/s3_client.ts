@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Deadline } from "../../deadline.ts";
 import { IoFailed } from "../../errors.ts";
+import { RunningCalls } from "../../objects/running_calls.ts";
 import { nextTurn } from "../../turns.ts";
 import { realRandom } from "../clock.ts";
 import { isBun } from "../runtime.ts";
@@ -34,6 +35,7 @@ export interface S3Request<T> {
 }
 
 export class S3Client {
+  readonly calls: RunningCalls;
   readonly #url: string;
   readonly #bucket: string;
   readonly #machine: Machine;
@@ -48,6 +50,7 @@ export class S3Client {
   constructor(url: string, bucket: string, machine: Machine) {
     const { env } = machine;
     const invalid = (reason: string) => new IoFailed("open", url, "EINVAL", { reason });
+    this.calls = new RunningCalls(machine.deadlines, url);
     this.#url = url;
     this.#bucket = bucket;
     this.#machine = machine;
@@ -69,7 +72,7 @@ export class S3Client {
   async send<T>(request: S3Request<T>, deadline: Deadline): Promise<T> {
     const abort = new AbortController();
     try {
-      return await this.#machine.deadlines.guard(deadline, this.#url, this.#repeat(request, deadline, abort.signal));
+      return await this.calls.run(deadline, () => this.#repeat(request, deadline, abort.signal));
     } catch (error) {
       abort.abort();
       throw error instanceof Refusal ? new IoFailed(OPS[request.permission], this.#url, error.code, { reason: error.message }) : error;

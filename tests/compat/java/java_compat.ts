@@ -4,6 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
+import { VERSION_LEVEL_MAX } from "../../../lib/state/metadata/version_level.ts";
 import { linesUntil } from "../../support/lines.ts";
 import { type BrokerUnderTest, fresh, startBroker, testsCluster } from "../support/broker.ts";
 import { compileJava, javaTools } from "../support/install.ts";
@@ -294,7 +295,7 @@ scenario("FeatureCommand finds the features of groups and transactions", async (
   const { stdout } = await tool("features", ["describe"]);
   expect(stdout).toMatch(/group\.version.*FinalizedVersionLevel: 1/);
   expect(stdout).toMatch(/transaction\.version.*FinalizedVersionLevel: 2/);
-  expect(stdout).toMatch(/barnabas\.version.*SupportedMinVersion: 1.*FinalizedVersionLevel: 3/);
+  expect(stdout).toMatch(new RegExp(`barnabas\\.version.*SupportedMinVersion: 1.*FinalizedVersionLevel: ${VERSION_LEVEL_MAX}\\b`));
   expect(stdout).toMatch(/share\.version.*FinalizedVersionLevel: 2/);
 });
 

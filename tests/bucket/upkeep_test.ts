@@ -251,6 +251,23 @@ test("after the confirmation of a loss, an undo finds the records that were writ
   expect(await read(cluster, "found")).toEqual(["0:a", "1:b"]);
 });
 
+test("an undo finds the records of a second loss, although the bucket still has those of a confirmed one", async () => {
+  await using cluster = await newBucket().start({}, topicsOf("orders"));
+  for (const value of ["first", "second"]) {
+    await cluster.stop(1);
+    const putBack = await cluster.copyDisk(1);
+    await cluster.start(1);
+    await write(cluster, "orders", value);
+    await cluster.stop(1);
+    putBack();
+    await cluster.start(1);
+    await copyAll(cluster);
+    await restoreTopic(cluster, { topic: "orders", as: value });
+    expect(await read(cluster, value)).toEqual([`0:${value}`]);
+    valueOf(await bucketOf(cluster).confirm("orders", deadlineOf(cluster)));
+  }
+});
+
 test("an undo keeps the offsets of a partition whose records have expired", async () => {
   await using cluster = await newBucket().start({}, topicsOf("orders"));
   await write(cluster, "orders", "a");

@@ -33,27 +33,30 @@ export async function sourceOf(
 }
 
 /**
- * Collects the chunks of all manifests that have not expired. Where a log has lost records, keeps those from before the loss until it is
- * confirmed, and then those from after it.
+ * Collects the chunks of all manifests that have not expired. Where a log has lost records, keeps those from before its first loss that is
+ * not confirmed, or else those from after all losses.
  */
 async function allRecords(store: Store, catalog: Catalog, topicId: Uuid): Promise<readonly PartitionSource[] | undefined> {
   const { header, packs, deletions } = catalog;
   const hasLoss = deletions.some(({ kind, metadata }) => kind === "lost" && metadata.topicId === topicId);
-  const partitions = new Map<number, { history: number; readonly chunks: Map<string, Chunk> }>();
-  /** The current history of each partition. */
+  /** The chunks of each partition by its history, the oldest first. */
+  const partitions = new Map<number, Map<number, Map<string, Chunk>>>();
+  /** The current history of each partition, and the one at the latest confirmation. */
   const histories = new Map<number, number>();
+  let confirmed: ReadonlyMap<number, number> = new Map();
   let [partitionCount, isInChain] = [0, false];
   const visit = (change: Change): void => {
     if (change.type === "topic" && change.metadata.topicId === topicId) {
       partitionCount = Math.max(partitionCount, change.metadata.partitionCount);
     }
+    if (change.type === "lossConfirmed" && change.topicId === topicId) confirmed = new Map(histories);
     if (change.type !== "reset" && change.type !== "chunk" || change.topicId !== topicId) return;
     if (change.type === "reset") return void histories.set(change.partition, change.history);
     const [{ chunk, partition }, history] = [change, histories.get(change.partition) ?? 0];
-    const known = partitions.get(partition);
-    if (known === undefined || known.history !== history && !hasLoss) partitions.set(partition, { history, chunks: new Map() });
-    const [found, key] = [partitions.get(partition)!, `${chunk.pack} ${chunk.position}`];
-    if (found.history === history && !found.chunks.has(key) && packs.has(chunk.pack)) found.chunks.set(key, chunk);
+    const byHistory = partitions.get(partition) ?? new Map<number, Map<string, Chunk>>();
+    const [chunks, key] = [byHistory.get(history) ?? new Map<string, Chunk>(), `${chunk.pack} ${chunk.position}`];
+    partitions.set(partition, byHistory.set(history, chunks));
+    if (!chunks.has(key) && packs.has(chunk.pack)) chunks.set(key, chunk);
   };
   const [first = 0] = await store.listManifests();
   for await (const [number, manifest] of readManifests(store, numbersFrom(first, header!.number))) {
@@ -63,7 +66,9 @@ async function allRecords(store: Store, catalog: Catalog, topicId: Uuid): Promis
   }
   if (partitionCount === 0) return undefined;
   return Array.from({ length: partitionCount }, (_, partition) => {
-    const chunks = cover([...partitions.get(partition)?.chunks.values() ?? []], packs);
+    const all = [...partitions.get(partition) ?? []];
+    const [, found] = (hasLoss ? all.find(([history]) => history >= (confirmed.get(partition) ?? 0)) : all.at(-1)) ?? [];
+    const chunks = cover([...found?.values() ?? []], packs);
     return { startOffset: chunks[0]?.baseOffset ?? catalog.copyOf({ topicId, partition })?.startOffset ?? 0, chunks };
   });
 }

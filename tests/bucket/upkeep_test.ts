@@ -268,6 +268,23 @@ test("an undo finds the records of a second loss, although the bucket still has 
   }
 });
 
+test("after a restore with a shorter bucket.undo.ms, older deletions can be undone for that time", async () => {
+  const bucket = newBucket();
+  await using old = await bucket.start({ "bucket.undo.ms": `${100 * HOUR_MS}` }, topicsOf("orders"));
+  await write(old, "orders", "secret");
+  await copyAll(old);
+  await using admin = await adminOf(old);
+  await admin.deleteTopics(["orders"]);
+  await passHours(old, 0, 8);
+  await old.stop(1);
+  await using cluster = await bucket.restore();
+  await passHours(cluster, 48, 50);
+  expect((await statusOf(cluster)).contents!.deletions).toMatchObject([{ topic: "orders" }]);
+  expect(bucket.has("secret")).toBe(true);
+  await passHours(cluster, 72, 74);
+  expect(bucket.has("secret")).toBe(false);
+});
+
 test("an undo keeps the offsets of a partition whose records have expired", async () => {
   await using cluster = await newBucket().start({}, topicsOf("orders"));
   await write(cluster, "orders", "a");

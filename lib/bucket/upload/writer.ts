@@ -194,10 +194,13 @@ export class Writer {
 
   /** Gives up the manifests that are older than `bucket.undo.ms`. Returns whether there are any. */
   #expire(draft: Draft): boolean {
-    const { snapshots, deletions } = draft.catalog;
+    const { snapshots, deletions, header } = draft.catalog;
+    const { bucket, topics } = this.#context.services.controller.image;
     const firstKept = snapshots.findLastIndex(({ atMs }) => atMs + undoMs(this.#context) <= draft.nowMs);
     if (firstKept <= 0 || deletions.some(({ kind }) => kind === "lost")) return false;
-    if ([...this.#context.services.controller.image.topics.values()].some(({ restore }) => restore?.source)) return false;
+    // The time begins anew with a restore, which may be late or lack the old setting. In an emptied bucket, the numbers begin anew too.
+    if (snapshots[firstKept]!.number < bucket!.restoredManifest && bucket!.restoredManifest <= header!.number) return false;
+    if ([...topics.values()].some(({ restore }) => restore?.source)) return false;
     draft.add({ type: "expired", snapshotNumber: snapshots[firstKept]!.number });
     return true;
   }

@@ -158,12 +158,13 @@ export class ClusterChecks {
     return unfinishedBalancing(first!) ?? differenceInVoters(first!);
   }
 
-  /** Checks that all replicas of each partition have the same records. */
+  /** Checks that all replicas of each partition have the same records, except those that a move is still filling. */
   async compareReplicas(nodes: readonly RunningNode[], history: History, isolation: Isolation): Promise<void> {
     const produced = byPartition(eventsOf(history, "produced"));
     for (const { name, topicId, partitions } of nodes[0]!.controller.image.topics.values()) {
-      for (const { partition } of partitions) {
-        const replicas = replicasOf(topicId, partition, nodes);
+      for (const { partition, replicas: ids, adding } of partitions) {
+        const complete = nodes.filter(({ services: { nodeId } }) => ids.includes(nodeId) && !adding?.includes(nodeId));
+        const replicas = replicasOf(topicId, partition, complete);
         const difference = await differenceInRecords(replicas, produced.get(`${name}-${partition}`) ?? [], isolation);
         if (difference !== null) this.#world.fail(`replicas: ${name}-${partition} ${difference}`);
       }

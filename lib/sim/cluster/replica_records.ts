@@ -88,6 +88,9 @@ function latestValues(batches: readonly Uint8Array[], from: number): ReadonlyMap
 const comparable = (latest: ReadonlyMap<string, DecodedRecord>): Buffer =>
   Buffer.from([...latest].map(([key, { offset, value }]) => `${offset} ${key} ${value}`).sort().join("\n"));
 
+/** A follower can know that records are committed before they are on its own disk. Until then, a read finds nothing. */
+const waitForSync = ({ services: { io } }: RunningNode): Promise<void> => new Promise((resolve) => io.timers.after(1, resolve));
+
 /** Reads all committed batches of a replica from `from` on. */
 async function batchesOf({ node, log }: Replica, from: number): Promise<readonly Uint8Array[]> {
   const batches: Uint8Array[] = [];
@@ -101,6 +104,7 @@ async function batchesOf({ node, log }: Replica, from: number): Promise<readonly
       });
     }
     read.bufferRef.release();
+    if (read.chunks.length === 0) await waitForSync(node);
   }
   return batches;
 }
@@ -119,6 +123,7 @@ async function visibleBatchesOf({ node, log }: Replica, from: number): Promise<r
       });
     }
     records.bufferRef.release();
+    if (records.chunks.length === 0) await waitForSync(node);
   }
   return batches;
 }

@@ -1,11 +1,16 @@
 import { afterAll, beforeEach, expect, test } from "bun:test";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { DeadlineExceeded, type IoFailed, listAll, type ObjectStore, type ObjectStoreOptions } from "../../lib/io/mod.ts";
 import type { Machine } from "../../lib/io/real/objects/machine.ts";
 import { openObjectStore } from "../../lib/io/real/objects/open.ts";
+import { isBun } from "../../lib/io/real/runtime.ts";
+import { TestAuthority } from "../security/certificates.ts";
 import { bytesOf, io, machineWith, objectStoreContract, soon, textIn } from "./objects/contract.ts";
 import { errorReply, FakeS3, type Reply } from "./objects/fake_s3.ts";
 
@@ -195,3 +200,25 @@ for (const [owner, variables] of Object.entries(ROLES)) {
       await expect(put(store)).rejects.toThrow(/found no credentials .* Set AWS_ACCESS_KEY_ID/);
     }));
 }
+
+test.skipIf(!isBun)("the S3 client trusts AWS_CA_BUNDLE, also when it asks for the credentials of a role", async () => {
+  const authority = new TestAuthority();
+  const { certificate: cert, key } = authority.issue("localhost");
+  const paths: string[] = [];
+  const server = createServer({ cert, key }, (request, response) => (paths.push(request.url!), response.writeHead(403).end()));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  try {
+    const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const trusting = { AWS_CA_BUNDLE: join(folder, "ca.pem") };
+    writeFileSync(trusting.AWS_CA_BUNDLE, authority.certificate);
+    await withVariables({ ...ROLES["a pod"], AWS_ENDPOINT_URL_STS: endpoint }, async () => {
+      for (const env of [{ AWS_ENDPOINT_URL: endpoint }, NO_KEYS]) await failure(put(await open(env)));
+      expect(paths).toEqual([]);
+      for (const env of [{ AWS_ENDPOINT_URL: endpoint }, NO_KEYS]) await failure(put(await open({ ...env, ...trusting })));
+      expect(new Set(paths)).toEqual(new Set(["/bucket/p/a", "/"]));
+    });
+  } finally {
+    server.close();
+    server.closeAllConnections();
+  }
+});

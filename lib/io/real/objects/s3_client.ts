@@ -66,7 +66,7 @@ export class S3Client {
     } catch (error) {
       throw invalid(`AWS_CA_BUNDLE must name a readable file (${(error as NodeJS.ErrnoException).code})`);
     }
-    this.#credentials = new CredentialSource(machine, this.#region);
+    this.#credentials = new CredentialSource(machine, this.#region, this.#trust.tls);
   }
 
   async send<T>(request: S3Request<T>, deadline: Deadline): Promise<T> {

@@ -20,11 +20,14 @@ const FIND_MS = 20_000;
 export class CredentialSource {
   readonly #machine: Machine;
   readonly #region: string;
+  readonly #trusted: { readonly ca: string } | undefined;
   #known: Credentials | null = null;
   #renewAt = 0;
   #renewal: Promise<Credentials> | null = null;
 
-  constructor(machine: Machine, region: string) {
+  /** @param trusted the certificate authorities of the server that turns a role into credentials, if not the usual ones. */
+  constructor(machine: Machine, region: string, trusted?: { readonly ca: string }) {
+    this.#trusted = trusted;
     this.#machine = machine;
     this.#region = region;
   }
@@ -66,7 +69,7 @@ export class CredentialSource {
   /** Uses a new provider each time, because a provider would wait for its hung request for ever. */
   async #find(): Promise<Credentials> {
     const { defaultProvider } = await import("@aws-sdk/credential-provider-node");
-    const requestHandler = { connectionTimeout: FIND_MS, socketTimeout: FIND_MS };
+    const requestHandler = { connectionTimeout: FIND_MS, socketTimeout: FIND_MS, httpsAgent: this.#trusted };
     return await defaultProvider({ ignoreCache: true, clientConfig: { region: this.#region, requestHandler } })();
   }
 }

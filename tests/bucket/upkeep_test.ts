@@ -285,6 +285,29 @@ test("after a restore with a shorter bucket.undo.ms, older deletions can be undo
   expect(bucket.has("secret")).toBe(false);
 });
 
+test("an object with the name of a far later manifest costs few requests", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { ...topicsOf("orders"), tuningOf: () => ({ bucket: { sweepMs: 0 } }) });
+  await write(cluster, "orders", "a");
+  await copyAll(cluster);
+  const verify = async () => {
+    valueOf(await bucketOf(cluster).verify(deadlineOf(cluster)));
+    while ((await statusOf(cluster)).verification!.state === "running") await round(cluster);
+    return (await statusOf(cluster)).verification;
+  };
+  writeFileSync(`${bucket.folder}/manifests/500000000000`, "");
+  expect(await verify()).toMatchObject({ state: "done", damagedCount: 100 });
+  await copyAll(cluster);
+  await restoreTopic(cluster, { topic: "orders", as: "found" });
+  expect(await read(cluster, "found")).toEqual(["0:a"]);
+
+  writeFileSync(`${bucket.folder}/manifests/999999999999`, "");
+  for (let count = 0; count < 3; count++) await round(cluster);
+  expect(bucketOf(cluster).health.problem).toContain('Delete "manifests/999999999999"');
+  rmSync(`${bucket.folder}/manifests/999999999999`);
+  await copyAll(cluster);
+});
+
 test("an undo keeps the offsets of a partition whose records have expired", async () => {
   await using cluster = await newBucket().start({}, topicsOf("orders"));
   await write(cluster, "orders", "a");

@@ -77,10 +77,11 @@ export async function verify(
   return { verification: state, damage: { packs: [...found.keys()], hasManifests: manifests.length > 0 } satisfies Damage };
 }
 
+/** Returns at most `LISTED_MAX` numbers. One snapshot repairs them all. */
 async function damagedManifests(store: Store, { latest, lastNumber }: Loaded): Promise<readonly number[]> {
   const damaged: number[] = [];
   for await (const [number, manifest] of readManifests(store, numbersFrom(latest?.snapshotNumber ?? lastNumber, lastNumber))) {
-    if (manifest === null) damaged.push(number);
+    if (manifest === null && damaged.push(number) >= LISTED_MAX) break;
   }
   return damaged;
 }

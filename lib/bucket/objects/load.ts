@@ -19,14 +19,15 @@ export interface Loaded {
   readonly lacksSnapshot: boolean;
 }
 
-export const numbersFrom = (first: number, last: number): readonly number[] =>
-  Array.from({ length: Math.max(0, last - first + 1) }, (_, at) => first + at);
+/** Any object can have the name of a manifest, so `last` may be far away. Stop when too many are missing. */
+export function* numbersFrom(first: number, last: number): Generator<number> {
+  for (let number = first; number <= last; number++) yield number;
+}
 
 const read = async (store: Store, number: number): Promise<Manifest | null> => decodeManifest(number, await store.getManifest(number));
 
 /** Yields each manifest, or null for one that is damaged or missing. */
-export const readManifests = (store: Store, numbers: readonly number[]) =>
-  readingAhead(numbers, READS_MAX, (number) => read(store, number));
+export const readManifests = (store: Store, numbers: Iterable<number>) => readingAhead(numbers, READS_MAX, (number) => read(store, number));
 
 /** Returns the latest of these manifests that can be read. */
 export async function latestHeader(store: Store, numbers: readonly number[]): Promise<ManifestHeader | null> {

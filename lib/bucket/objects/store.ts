@@ -12,7 +12,11 @@ const PACK_SHARE_MIN = 1 / 16;
 const DELETES_MAX = 1_000;
 const PROBE = "probe";
 
-const digits = (number: number): string => String(number).padStart(NUMBER_DIGITS, "0");
+/** @throws {BucketUnusable} if the number is too large. Only an object from another program can cause that. */
+function digits(number: number): string {
+  if (number < 10 ** NUMBER_DIGITS) return String(number).padStart(NUMBER_DIGITS, "0");
+  throw new BucketUnusable(`The bucket has no number left for a manifest. Delete "${manifestKey(number - 1)}" from it`);
+}
 
 export const manifestKey = (number: number): string => `manifests/${digits(number)}`;
 export const packKey = (name: string): string => `packs/${name}`;
@@ -123,15 +127,19 @@ export class Store {
 
 /** Yields the results in order, while up to `aheadMax` calls run. A failure is thrown when its turn comes. */
 export async function* readingAhead<Item, Result>(
-  items: readonly Item[],
+  items: Iterable<Item>,
   aheadMax: number,
   read: (item: Item) => Promise<Result>,
 ): AsyncIterable<readonly [Item, Result]> {
-  const running: Promise<PromiseSettledResult<Result>[]>[] = [];
-  for (let at = 0; at < items.length; at++) {
-    while (running.length < Math.min(aheadMax, items.length - at)) running.push(Promise.allSettled([read(items[at + running.length]!)]));
-    const settled = (await running.shift()!)[0]!;
+  const running: (readonly [Item, Promise<PromiseSettledResult<Result>[]>])[] = [];
+  const oldest = async () => {
+    const [item, outcome] = running.shift()!;
+    const settled = (await outcome)[0]!;
     if (settled.status === "rejected") throw settled.reason;
-    yield [items[at]!, settled.value];
+    return [item, settled.value] as const;
+  };
+  for (const item of items) {
+    if (running.push([item, Promise.allSettled([read(item)])]) >= aheadMax) yield await oldest();
   }
+  while (running.length > 0) yield await oldest();
 }

@@ -5,7 +5,7 @@ import type { Catalog } from "../catalog/catalog.ts";
 import type { Change, Chunk, Pack, PartitionCopy } from "../catalog/types.ts";
 import { BucketUnusable } from "../errors.ts";
 import { damagedManifest } from "../objects/inspect.ts";
-import { loadCatalog, numbersFrom, readManifests } from "../objects/load.ts";
+import { loadCatalog, readManifests } from "../objects/load.ts";
 import { forEachChange } from "../objects/manifest.ts";
 import type { Store } from "../objects/store.ts";
 
@@ -44,7 +44,7 @@ async function allRecords(store: Store, catalog: Catalog, topicId: Uuid): Promis
   /** The current history of each partition, and the one at the latest confirmation. */
   const histories = new Map<number, number>();
   let confirmed: ReadonlyMap<number, number> = new Map();
-  let [partitionCount, isInChain] = [0, false];
+  let [partitionCount, visited] = [0, -1];
   const visit = (change: Change): void => {
     if (change.type === "topic" && change.metadata.topicId === topicId) {
       partitionCount = Math.max(partitionCount, change.metadata.partitionCount);
@@ -58,11 +58,12 @@ async function allRecords(store: Store, catalog: Catalog, topicId: Uuid): Promis
     partitions.set(partition, byHistory.set(history, chunks));
     if (!chunks.has(key) && packs.has(chunk.pack)) chunks.set(key, chunk);
   };
-  const [first = 0] = await store.listManifests();
-  for await (const [number, manifest] of readManifests(store, numbersFrom(first, header!.number))) {
-    // After a damaged manifest, the next snapshot has all records that were not deleted meanwhile.
-    isInChain = manifest !== null && (isInChain || manifest.header.snapshotNumber === number);
-    if (isInChain) await forEachChange(store.io, manifest!, visit);
+  const numbers = (await store.listManifests()).filter((number) => number <= header!.number);
+  for await (const [number, manifest] of readManifests(store, numbers)) {
+    // After a damaged or missing manifest, the next snapshot has all records that were not deleted meanwhile.
+    if (manifest === null || number !== visited + 1 && manifest.header.snapshotNumber !== number) continue;
+    await forEachChange(store.io, manifest, visit);
+    visited = number;
   }
   if (partitionCount === 0) return undefined;
   return Array.from({ length: partitionCount }, (_, partition) => {

@@ -201,7 +201,7 @@ for (const [owner, variables] of Object.entries(ROLES)) {
     }));
 }
 
-test.skipIf(!isBun)("the S3 client trusts AWS_CA_BUNDLE, also when it asks for the credentials of a role", async () => {
+test("the S3 client trusts AWS_CA_BUNDLE only in Bun, also when it asks for the credentials of a role", async () => {
   const authority = new TestAuthority();
   const { certificate: cert, key } = authority.issue("localhost");
   const paths: string[] = [];
@@ -215,7 +215,7 @@ test.skipIf(!isBun)("the S3 client trusts AWS_CA_BUNDLE, also when it asks for t
       for (const env of [{ AWS_ENDPOINT_URL: endpoint }, NO_KEYS]) await failure(put(await open(env)));
       expect(paths).toEqual([]);
       for (const env of [{ AWS_ENDPOINT_URL: endpoint }, NO_KEYS]) await failure(put(await open({ ...env, ...trusting })));
-      expect(new Set(paths)).toEqual(new Set(["/bucket/p/a", "/"]));
+      expect(new Set(paths)).toEqual(new Set(isBun ? ["/bucket/p/a", "/"] : []));
     });
   } finally {
     server.close();

@@ -13,8 +13,8 @@ function idsIn({ objects }: SimStore): ReadonlyMap<string, string> {
   return new Map([...objects].flatMap(([key, bytes]) => idsOf(bytes).map((id) => [id, key] as const)));
 }
 
-/** Describes a deleted record or an orphan, or returns null. @param source the content of the cluster one undo time ago. */
-export function leftoverOf(store: SimStore, ledger: Ledger, source: Content, contents: BucketContents): string | null {
+/** Describes a deleted record, or returns null. @param source the content of the cluster one undo time ago. */
+export function leftoverOf(store: SimStore, ledger: Ledger, source: Content): string | null {
   const copied = source.partitions.filter(({ topicId }) => source.facts.get(settingOf(topicId, "bucket.enable")) !== "false");
   const live = new Set(copied.flatMap(({ records }) => records.map(({ id }) => id)));
   for (const [id, key] of idsIn(store)) {
@@ -26,6 +26,11 @@ export function leftoverOf(store: SimStore, ledger: Ledger, source: Content, con
       return `${key} still has ${id} from offset ${place.offset} of ${place.key}`;
     }
   }
+  return null;
+}
+
+/** Describes packs that the catalog does not have, or returns null. Expired packs are such orphans until their sweep ends. */
+export function orphansOf(store: SimStore, contents: BucketContents): string | null {
   const packs = [...store.objects.keys()].filter((key) => key.startsWith("packs/"));
   return packs.length === contents.objectCount ? null : `the bucket has ${packs.length} packs, but knows ${contents.objectCount}`;
 }

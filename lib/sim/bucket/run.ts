@@ -21,7 +21,7 @@ import { workloadOf } from "../workloads/mod.ts";
 import { stackOf, Violation, World } from "../world.ts";
 import { administer, Batch, createTopics, elect, electIfLeaderless, EVENTS, optionsOf, produce, transact, work } from "./applications.ts";
 import { type Content, differenceOf, readContent } from "./content.ts";
-import { leftoverOf, unprotectedLossOf } from "./leftovers.ts";
+import { leftoverOf, orphansOf, unprotectedLossOf } from "./leftovers.ts";
 import { appliesTo, type Shared, Site } from "./site.ts";
 import { isChange, SimStore } from "./store.ts";
 import { ask, checkUndo, makeMistakes, type Undo } from "./undo.ts";
@@ -309,8 +309,14 @@ export class BucketRun {
       this.#call(site, "confirm", (bucket, deadline) => bucket.confirm(null, deadline));
       this.#pass(expiryMs);
     }
-    const leftover = leftoverOf(store, site.ledger, before, this.#status(site).contents!);
+    // An undo may have ended meanwhile, so that deleted records exist again.
+    const undone = this.#read(site).partitions.filter(({ topicId }) => !before.partitions.some((one) => one.topicId === topicId));
+    const leftover = leftoverOf(store, site.ledger, { ...before, partitions: [...before.partitions, ...undone] });
     if (leftover !== null) throw new Violation(`expiry: ${leftover}`);
+    const endsAt = this.#world.now + spareMs;
+    for (let orphans; (orphans = orphansOf(store, this.#status(site).contents!)) !== null; this.#pass(POLL_MS)) {
+      if (this.#world.now > endsAt) throw new Violation(`expiry: ${orphans}`);
+    }
     this.#shared.count("expired");
     return this.#readCopied(site);
   }

@@ -56,6 +56,11 @@ test("accept() cuts the chunk at which a rewrite has stopped, and the rest of it
   expect([[...duePacks(copy.catalog, 9, 10)], [...duePacks(copy.catalog, 10, 10)]]).toEqual([[], ["p2"]]);
 });
 
+test("oldRanges() waits until the copy has all records, because the leader may not know of an earlier compaction", () => {
+  const { state } = new Copy([0, 10]);
+  expect([11, 10].map((end) => oldRanges(state, logOf(end), () => true, RULES))).toEqual([[], [{ from: 0, end: 10 }]]);
+});
+
 test("newRanges() replaces the chunks whose tombstones were purged before their upload", () => {
   const copy = new Copy([0, 10], [10, 20]);
   expect(newRanges(copy.state, logOf(40, { cleanedTo: 30, purgeOffset: 20 }))).toEqual([{ from: 20, end: 40 }]);
@@ -87,7 +92,7 @@ test("accept() keeps an old value while the bucket lacks the record that has rep
 
 test("oldRanges() merges small chunks of similar size, and leaves an earlier result alone", () => {
   const small = (count: number) => Array.from({ length: count }, (_, at): Part => [10 + at, 11 + at]);
-  const merged = (...parts: Part[]) => oldRanges(new Copy(...parts).state, logOf(20), null, RULES);
+  const merged = (...parts: Part[]) => oldRanges(new Copy(...parts).state, logOf(parts.at(-1)![1]), null, RULES);
   expect(merged([0, 10, { bytes: 400 }], ...small(3))).toEqual([]);
   expect(merged([0, 10, { bytes: 400 }], ...small(4))).toEqual([{ from: 10, end: 14 }]);
   expect(merged([0, 10], ...small(4))).toEqual([{ from: 0, end: 14 }]);

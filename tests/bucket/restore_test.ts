@@ -1,6 +1,7 @@
 /** The restore of a whole cluster from its bucket. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { Store } from "../../lib/bucket/objects/store.ts";
 import { Consumer, Producer } from "../../lib/connect.ts";
 import { peerAddressOf } from "../support/cluster.ts";
 import { copyFolder } from "../support/files.ts";
@@ -123,6 +124,44 @@ test("a restore fences the old cluster, which goes on serving clients", async ()
   await copyAll(cluster);
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toEqual(["0:shared", "1:of the new one"]);
+});
+
+test("a restore overtakes an old cluster that writes a manifest during each listing", async () => {
+  const bucket = newBucket();
+  await using old = await bucket.start({}, withOrders);
+  await copyAll(old);
+  const { listManifests } = Store.prototype;
+  let count = 0;
+  const list = spyOn(Store.prototype, "listManifests").mockImplementation(async function (this: Store) {
+    const numbers = await listManifests.call(this);
+    if (this.io !== old.node(1).services.io && bucketOf(old).health.state === "copying" && count < 20) {
+      await write(old, "orders", `${count}`);
+      if (await round(old)) count++;
+    }
+    return numbers;
+  });
+  await using cluster = await bucket.restore().finally(() => list.mockRestore());
+  expect(count).toBeLessThan(20);
+  expect(await read(cluster, "orders")).toEqual(Array.from({ length: count }, (_, at) => `${at}:${at}`));
+});
+
+test("a damaged manifest from before a restore does not make the restored records look lost", async () => {
+  const bucket = newBucket();
+  await using old = await bucket.start({}, withOrders);
+  for (const value of ["a", "b"]) {
+    await write(old, "orders", value);
+    await copyAll(old);
+  }
+  destroy(old);
+  const damaged = bucket.files("manifests").at(-1)!;
+  await using cluster = await bucket.restore();
+  await cluster.stop(1);
+  writeFileSync(damaged, "");
+  await cluster.start(1);
+  await copyAll(cluster);
+  expect(bucketOf(cluster).health.lostTopicCount).toBe(0);
+  await using copy = await bucket.copy();
+  expect(await read(copy, "orders")).toEqual(["0:a", "1:b"]);
 });
 
 test("of two clusters with copies of the same disk, only one goes on writing to the bucket", async () => {

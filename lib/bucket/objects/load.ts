@@ -63,6 +63,17 @@ export async function loadCatalog(store: Store, upTo?: number): Promise<Loaded> 
   return loaded(null);
 }
 
+/** Adds the manifests that were written since the listing. Without this, a busy writer would always be first with the next one. */
+export async function withLaterManifests(store: Store, loaded: Loaded): Promise<Loaded> {
+  for (let manifest; loaded.damaged === null && (manifest = await read(store, loaded.lastNumber + 1)) !== null;) {
+    const { header } = manifest;
+    const catalog = header.snapshotNumber === header.number ? new Catalog() : loaded.catalog;
+    await applyManifest(store, catalog, manifest);
+    loaded = { ...loaded, catalog, latest: header, lastNumber: header.number };
+  }
+  return loaded;
+}
+
 async function applyManifest({ io }: Store, catalog: Catalog, manifest: Manifest): Promise<void> {
   await forEachChange(io, manifest, (change) => catalog.apply(change));
   catalog.seal(manifest.header);

@@ -6,15 +6,17 @@ import { OFFSETS_TOPIC, type Uuid } from "../../protocol/mod.ts";
 import { type BucketImage, movesForReplicationFactor, targetReplicas, type TopicImage } from "../../state/mod.ts";
 import { type Catalog, Draft, indexAt } from "../catalog/catalog.ts";
 import { sizeOf } from "../catalog/contents.ts";
-import { keyOf, type RestoredEnds } from "../catalog/types.ts";
+import { keyOf } from "../catalog/types.ts";
 import { activeBrokers, type Context, FINISH_MS, isController, log, STEP_MS, valueOf } from "../context.ts";
 import { BucketUnusable, problemOf, StepFailed } from "../errors.ts";
 import { type LedLog, surveyLogs } from "../logs.ts";
 import { Loop } from "../loop.ts";
+import { withLaterManifests } from "../objects/load.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
 import { restoreMetadata } from "./metadata.ts";
-import { fillSteps, isFilled, sourceEnd } from "./plan.ts";
+import { fillSteps, isFilled } from "./plan.ts";
 import { intactCatalog, type PartitionSource, sourceOf } from "./source.ts";
+import { allEnds, takeOver } from "./takeover.ts";
 
 /** The pause after a step without progress doubles from the first value to the second. */
 const RETRY_MS = { min: 20, max: 10_000 };
@@ -130,7 +132,8 @@ export class Restorer {
   /** Chooses the manifest to restore. Unless the cluster is only a copy, writes that manifest itself, which fences the old cluster. */
   async #claim({ ownerId, isReadOnly }: BucketImage): Promise<number> {
     const { services: { io, controller, settings }, store } = this.#context;
-    const loaded = await intactCatalog(store, settings.bucketRestoreSkipDamaged);
+    const listed = await intactCatalog(store, settings.bucketRestoreSkipDamaged);
+    const loaded = isReadOnly ? listed : await withLaterManifests(store, listed);
     const { catalog } = loaded;
     if (catalog.header === null) throw new BucketUnusable(`Cannot restore "${store.url}": it has no copy of a cluster any more`);
     if (loaded.damaged !== null) log("error", "The restore leaves out all changes from a damaged manifest on", { number: loaded.damaged });
@@ -239,35 +242,3 @@ export class Restorer {
     log(problem ? "warn" : "info", "Restoring from the bucket", { ...properties, ...problem && { problem } });
   }
 }
-
-/** Returns the changes with which a restored cluster continues the copy. */
-function takeOver(draft: Draft): Draft {
-  const { topics, packs } = draft.catalog;
-  const entry = endsOf(draft.catalog);
-  draft.add({ type: "entry", key: JSON.stringify([entry.type, entry.manifestNumber]), entry });
-  for (const [topicId, { metadata, partitions }] of topics) {
-    for (const [partition, { anchor, chunks }] of partitions.entries()) {
-      // The restored batches differ from the uploaded ones.
-      if (anchor !== null) draft.add({ type: "anchor", topicId, partition, anchor: null });
-      // The entry above is needed until the group offsets are uploaded again.
-      for (const { pack: name } of metadata.name === OFFSETS_TOPIC ? chunks : []) {
-        if (packs.get(name)!.wastefulSinceMs !== 0) draft.add({ type: "pack", pack: { ...packs.get(name)!, wastefulSinceMs: 0 } });
-      }
-    }
-  }
-  return draft;
-}
-
-function endsOf({ header, topics: all }: Catalog): RestoredEnds {
-  const topics = Array.from(
-    all.values(),
-    ({ metadata: { name, topicId }, partitions }) => ({ name, topicId, ends: partitions.map(sourceEnd) }),
-  );
-  return { type: "restoredEnds", manifestNumber: header!.number + 1, topics };
-}
-
-/** Returns the ends of earlier restores, and of this one. */
-const allEnds = (catalog: Catalog): readonly RestoredEnds[] => [
-  ...[...catalog.entries.values()].filter((entry) => entry.type === "restoredEnds"),
-  endsOf(catalog),
-];

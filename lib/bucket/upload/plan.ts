@@ -64,7 +64,8 @@ export function oldRanges(
 ): readonly OffsetRange[] {
   const mergedFrom = firstToMerge(chunks, rules);
   const wanted = isDue === null ? chunks.slice(mergedFrom) : chunks.filter(({ pack }, at) => at >= mergedFrom || isDue(pack));
-  if (wanted.length === 0 || log.cleanedTo > chunks.at(-1)!.endOffset) return [];
+  // Compaction may have removed records because of any later one. `cleanedTo` does not show that after a crash, or on a new replica.
+  if (wanted.length === 0 || Math.max(log.stableOffset, log.cleanedTo) > chunks.at(-1)!.endOffset) return [];
   const purgedTo = chunks.reduce((max, { purgeOffset }) => Math.max(max, purgeOffset), log.purgeOffset);
   if (wanted[0]!.baseOffset >= purgedTo) return joined(wanted.map(rangeOf));
   const chosen = new Set(wanted);

@@ -187,7 +187,9 @@ export class Round {
       const countBefore = draft.changes.length + packs.length;
       for (const pack of packs) draft.add({ type: "pack", pack });
       for (const [at, result] of results.entries()) {
-        accept(draft, result, areNew && hasBacklog);
+        const { log, ranges } = work[at]!;
+        const replaces = areNew && ranges.length > 0 && ranges[0]!.from < endOf(this.#copyOf(log));
+        accept(draft, { ...result, compactingTo: Math.max(result.compactingTo, replaces ? log.stableOffset : 0) }, areNew && hasBacklog);
         if (areNew) this.#cleanedTo.set(keyOf(result), result.compactingTo);
         if (result.continuesCopy !== null) this.#memory.comparedIn.set(keyOf(result), jobs[at]!.leaderEpoch);
         const { name } = draft.catalog.topics.get(result.topicId)!.metadata;

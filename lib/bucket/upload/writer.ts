@@ -10,6 +10,7 @@ import type { Damage } from "../objects/inspect.ts";
 import { loadCatalog, type Loaded } from "../objects/load.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
+import { takeOver } from "../restore/takeover.ts";
 import { Round, RoundMemory } from "./round.ts";
 import { findUnused } from "./sweep.ts";
 
@@ -130,6 +131,8 @@ export class Writer {
     if (bucket?.url !== store.url || bucket.isReadOnly || bucket.isRestoring) throw new StepFailed("The bucket of the cluster has changed");
     if (isKnown && loaded.lastNumber === 0) log("warn", "The bucket is empty. Everything is uploaded again", { url: store.url });
     if (loaded.damaged !== null) log("warn", "A manifest is damaged. All later changes are uploaded again", { number: loaded.damaged });
+    const lacksTakeover = (loaded.damaged ?? Infinity) <= bucket.restoredManifest && loaded.catalog.header !== null;
+    if (lacksTakeover) takeOver(new Draft(loaded.catalog, io.clock.wall()));
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
     const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId, writer: { term, id: this.#id } });
     return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweepProblem: null };

@@ -1,0 +1,37 @@
+/** What a restore changes in the catalog. Pure. */
+import { OFFSETS_TOPIC } from "../../protocol/mod.ts";
+import type { Catalog, Draft } from "../catalog/catalog.ts";
+import type { RestoredEnds } from "../catalog/types.ts";
+import { sourceEnd } from "./plan.ts";
+
+/** Returns the changes with which a restored cluster continues the copy. */
+export function takeOver(draft: Draft): Draft {
+  const { topics, packs } = draft.catalog;
+  const entry = endsOf(draft.catalog);
+  draft.add({ type: "entry", key: JSON.stringify([entry.type, entry.manifestNumber]), entry });
+  for (const [topicId, { metadata, partitions }] of topics) {
+    for (const [partition, { anchor, chunks }] of partitions.entries()) {
+      // The restored batches differ from the uploaded ones.
+      if (anchor !== null) draft.add({ type: "anchor", topicId, partition, anchor: null });
+      // The entry above is needed until the group offsets are uploaded again.
+      for (const { pack: name } of metadata.name === OFFSETS_TOPIC ? chunks : []) {
+        if (packs.get(name)!.wastefulSinceMs !== 0) draft.add({ type: "pack", pack: { ...packs.get(name)!, wastefulSinceMs: 0 } });
+      }
+    }
+  }
+  return draft;
+}
+
+function endsOf({ header, topics: all }: Catalog): RestoredEnds {
+  const topics = Array.from(
+    all.values(),
+    ({ metadata: { name, topicId }, partitions }) => ({ name, topicId, ends: partitions.map(sourceEnd) }),
+  );
+  return { type: "restoredEnds", manifestNumber: header!.number + 1, topics };
+}
+
+/** Returns the ends of earlier restores, and of this one. */
+export const allEnds = (catalog: Catalog): readonly RestoredEnds[] => [
+  ...[...catalog.entries.values()].filter((entry) => entry.type === "restoredEnds"),
+  endsOf(catalog),
+];

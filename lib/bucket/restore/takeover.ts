@@ -1,4 +1,4 @@
-/** What a restore changes in the catalog. Pure. */
+/** Prepares the catalog for a restored cluster, so that it can continue the copy of the old one. Does no I/O. */
 import { OFFSETS_TOPIC } from "../../protocol/mod.ts";
 import type { Catalog, Draft } from "../catalog/catalog.ts";
 import type { RestoredEnds } from "../catalog/types.ts";

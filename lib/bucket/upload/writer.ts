@@ -131,6 +131,7 @@ export class Writer {
     if (bucket?.url !== store.url || bucket.isReadOnly || bucket.isRestoring) throw new StepFailed("The bucket of the cluster has changed");
     if (isKnown && loaded.lastNumber === 0) log("warn", "The bucket is empty. Everything is uploaded again", { url: store.url });
     if (loaded.damaged !== null) log("warn", "A manifest is damaged. All later changes are uploaded again", { number: loaded.damaged });
+    // The catalog ends before the damaged manifest. If that is older than the restore, the changes of the restore are missing too.
     const lacksTakeover = (loaded.damaged ?? Infinity) <= bucket.restoredManifest && loaded.catalog.header !== null;
     if (lacksTakeover) takeOver(new Draft(loaded.catalog, io.clock.wall()));
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;

@@ -1,5 +1,5 @@
 /** Decides at the start of a node whether its cluster may use the bucket, and begins a restore. */
-import { refusalBelowLevel, VERSION_LEVELS } from "../state/mod.ts";
+import { hasTieredPartitions, refusalBelowLevel, VERSION_LEVELS } from "../state/mod.ts";
 import { type Context, log } from "./context.ts";
 import { BucketUnusable, problemOf } from "./errors.ts";
 import { latestHeader } from "./objects/load.ts";
@@ -48,6 +48,13 @@ async function checkNewBucket(context: Context): Promise<void> {
   if (expected?.url === url) return expected.isReadOnly ? undefined : await store.probe();
   if (expected?.isRestoring) return;
   const isForeign = numbers.length > 0 && (latest === null || latest.ownerId !== expected?.ownerId);
+  const tiered = numbers.length === 0 ? image.topics.values().find(hasTieredPartitions) : undefined;
+  if (tiered !== undefined) {
+    throw new BucketUnusable(
+      `Cannot use "${url}": old records of "${tiered.name}" are only in "${expected!.url}". Copy all objects from there first, or start ` +
+        "with that bucket and turn tiered storage off",
+    );
+  }
   if (!restores && !isForeign) return await store.probe();
 
   const notEmpty = `this cluster has topics already. Restore on empty disks, or use another prefix`;

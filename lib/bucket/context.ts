@@ -1,7 +1,7 @@
 /** What all parts of the bucket on one node share. */
 import type { Services } from "../broker/mod.ts";
 import { type NodeId, nodeId, toNumberOrInfinity } from "../protocol/mod.ts";
-import type { Row } from "../state/mod.ts";
+import { refused, type Row } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { StepFailed } from "./errors.ts";
 import type { Operations, ReplyOf, RequestOf } from "./messages.ts";
@@ -17,7 +17,13 @@ export interface BucketLimits {
   /** Size at which a pack is full. */
   readonly packBytes: number;
   readonly smallChunkBytes: number;
+  /** Takes the place of `smallChunkBytes` in tiered topics. */
+  readonly tieredChunkBytes: number;
   readonly mergeCount: number;
+  /** Size of the parts in which readers download a chunk. */
+  readonly blockBytes: number;
+  /** Memory for these parts and their indexes. */
+  readonly cacheBytes: number;
   /** Number of manifests between two snapshots. */
   readonly deltasMax: number;
   /** Longest time between two listings of a small bucket. Only they show that it was emptied. */
@@ -31,6 +37,18 @@ export interface Context {
   readonly isClosed: boolean;
   /** Executes an operation on a node, which may be this one. */
   call<Name extends keyof Operations>(node: NodeId, name: Name, request: RequestOf<Name>, budgetMs: number): Promise<Row<ReplyOf<Name>>>;
+}
+
+/** Executes an operation on the controller. */
+export function atController<Name extends keyof Operations>(
+  context: Context,
+  name: Name,
+  request: RequestOf<Name>,
+  budgetMs: number,
+): Promise<Row<ReplyOf<Name>>> {
+  const { leader } = context.services.controller.quorum();
+  if (leader !== null) return context.call(leader, name, request, budgetMs);
+  return Promise.resolve(refused("NOT_CONTROLLER", "The cluster has no controller: check that a majority of the nodes runs"));
 }
 
 /** Time for a change of the metadata, or for a request to another node that does not use the bucket. */

@@ -1,5 +1,6 @@
 /** The errors of the bucket. */
 import { DeadlineExceeded, type Io, stopIfBroken } from "../io/mod.ts";
+import { RecordsUnavailable } from "../storage/mod.ts";
 import type { Refusal } from "../state/mod.ts";
 
 /** The bucket cannot be used like this, and a retry does not help. The message says what to do. */
@@ -11,6 +12,15 @@ export class BucketUnusable extends Error {
 export class StepFailed extends Error {
   override readonly name = "StepFailed";
 }
+
+/** Records have left the disks, and the bucket lacks them or has a damaged copy. It may have those from `nextOffset` on. */
+export class RecordsLost extends RecordsUnavailable {
+  constructor(message: string, readonly nextOffset: number, readonly pack: string | null) {
+    super(message);
+  }
+}
+
+export const LOST_ADVICE = 'Put the objects back from a backup of the bucket, or give the records up with "barnabas bucket confirm"';
 
 /** The request of an operator is refused. */
 export class Refused extends Error {

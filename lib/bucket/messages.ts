@@ -1,12 +1,14 @@
 /** The requests between the nodes, and their replies. The controller sends most of them to the leaders of partitions. All are JSON. */
 import type { Uuid } from "../protocol/mod.ts";
-import type { Anchor, Chunk, Pack, PartitionKey, RestoredEnds } from "./catalog/types.ts";
+import type { UploadedLog } from "../replication/types.ts";
+import type { Anchor, Chunk, ChunkSummary, IndexedChunk, Pack, PartitionKey, RestoredEnds } from "./catalog/types.ts";
 import type { BucketHealth, BucketStatus, TopicToRestore, Verification } from "./types.ts";
 
 /** The state of a log on its leader, which knows its high watermark. */
 export interface LogState extends PartitionKey {
   readonly leaderEpoch: number;
   readonly startOffset: number;
+  readonly localStartOffset: number;
   readonly stableOffset: number;
   readonly highWatermark: number;
   /** The high watermark before the survey has waited for open transactions. */
@@ -14,6 +16,30 @@ export interface LogState extends PartitionKey {
   readonly endOffset: number;
   readonly cleanedTo: number;
   readonly purgeOffset: number;
+  /** Present if the topic uses tiered storage, or should. */
+  readonly tiering?: TieringRules;
+}
+
+/** The settings of a tiered topic on its leader. A limit of -1 is none. */
+export interface TieringRules {
+  readonly isEnabled: boolean;
+  readonly isEnding: boolean;
+  /** Whether the log start is about to change. A deletion that has begun before tiering was enabled is not in the metadata. */
+  readonly isDeleting: boolean;
+  readonly retentionMs: number;
+  readonly retentionBytes: number;
+  /** How long an expired record may stay because its chunk has newer ones. */
+  readonly delayMs: number;
+  /** Smaller chunks are merged. */
+  readonly chunkBytes: number;
+}
+
+/** Asks for the chunks that have offsets from `from` to `end`. */
+export interface ChunkQuery extends PartitionKey, OffsetRange {
+  /** Leaves out the chunks that have only older records. */
+  readonly sinceMs: number;
+  /** Asks only for the chunks that may have the latest time, instead of the first ones. */
+  readonly isLargest: boolean;
 }
 
 export interface OffsetRange {
@@ -27,6 +53,8 @@ export interface UploadJob extends PartitionKey {
   readonly anchor: Anchor | null;
   /** In ascending order. May be empty. */
   readonly ranges: readonly OffsetRange[];
+  /** Whether an operator has given up the records that neither the disk nor the bucket has. */
+  readonly skipsLost: boolean;
 }
 
 export interface UploadResult extends PartitionKey {
@@ -39,6 +67,8 @@ export interface UploadResult extends PartitionKey {
   /** The stored chunks in order, each with its last batch. They may end before the ranges do. */
   readonly chunks: { readonly chunk: Chunk; readonly anchor: Anchor | null }[];
   problem: string | null;
+  /** Set if the problem is one that `skipsLost` overcomes. */
+  hasLostRecords?: true;
 }
 
 export interface Uploaded {
@@ -91,6 +121,15 @@ export interface Operations {
     readonly skipsDamaged: boolean;
     readonly budgetMs: number;
   }): Promise<readonly FillFailure[]>;
+  /** Lets the replicas on a node delete records that are in a manifest. */
+  evict(request: readonly (PartitionKey & UploadedLog)[]): Promise<null>;
+  /** Asks the controller for a round, because a disk is short of space. */
+  hurry(request: null): Promise<null>;
+  /** Returns some chunks in the order of their offsets. */
+  locate(request: ChunkQuery): Promise<readonly IndexedChunk[]>;
+  epochs(request: PartitionKey): Promise<Pick<ChunkSummary, "epochs"> & { readonly endOffset: number }>;
+  /** Tells the controller that a reader has found a damaged pack. */
+  damaged(request: { readonly pack: string }): Promise<null>;
   report(request: Report): Promise<null>;
   status(request: null): Promise<BucketStatus>;
   verify(request: null): Promise<Verification>;

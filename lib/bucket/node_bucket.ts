@@ -2,9 +2,11 @@
 import { type AnyHandler, callUntil, nodeOperation, type Services } from "../broker/mod.ts";
 import type { Deadline, ObjectStore } from "../io/mod.ts";
 import { bytes, type NodeId, string } from "../protocol/mod.ts";
-import { done, type MetadataDelta, refused, type Row } from "../state/mod.ts";
+import { done, type MetadataDelta, refused, type Row, type TopicImage } from "../state/mod.ts";
 import { checkAtStart } from "./check.ts";
-import { type BucketLimits, type Context, isController, log, PACKS_IN_MEMORY, STEP_MS } from "./context.ts";
+import type { Catalog } from "./catalog/catalog.ts";
+import { endOf } from "./catalog/types.ts";
+import { atController, type BucketLimits, type Context, isController, log, PACKS_IN_MEMORY, STEP_MS } from "./context.ts";
 import { problemOf, Refused, StepFailed } from "./errors.ts";
 import type { Operations, ReplyOf, Report, RequestOf } from "./messages.ts";
 import { decodeJson, encodeJson } from "./objects/manifest.ts";
@@ -12,13 +14,18 @@ import { Store } from "./objects/store.ts";
 import { OperatorRequests } from "./operations.ts";
 import { fill } from "./restore/filler.ts";
 import { Restorer } from "./restore/restorer.ts";
+import { epochsOf, isUnchecked, locate } from "./tiering/plan.ts";
+import { RemoteReader } from "./tiering/remote_reader.ts";
+import { evict } from "./tiering/tiers.ts";
 import type { Bucket, BucketHealth, TopicToRestore } from "./types.ts";
 import { survey } from "./upload/survey.ts";
 import { upload } from "./upload/uploader.ts";
 import { Writer } from "./upload/writer.ts";
 
 const MIB = 1024 * 1024;
-const LIMITS: BucketLimits = { packBytes: 16 * MIB, smallChunkBytes: MIB, mergeCount: 32, deltasMax: 256, sweepMs: 600_000 };
+const LIMITS = { packBytes: 16 * MIB, blockBytes: MIB, mergeCount: 32, deltasMax: 256, sweepMs: 600_000 };
+/** The shortest time between two rounds that a node asks for. */
+const HURRY_MS = 250;
 const MESSAGE = { name: "PeerBucket", apiKey: 10_200, request: { url: string, name: string, json: bytes }, result: { json: bytes } };
 const NO_REPORT = "The controller does not report on the bucket. Check that all nodes have the same --bucket, and that a majority runs";
 
@@ -30,6 +37,7 @@ export class NodeBucket implements Bucket, Context {
   readonly limits: BucketLimits;
   /** Execute the requests of other nodes. */
   readonly handlers: readonly AnyHandler[];
+  readonly remoteLogs: RemoteReader;
   isClosed = false;
   readonly #send;
   readonly #writer: Writer;
@@ -45,20 +53,31 @@ export class NodeBucket implements Bucket, Context {
   #reportedAt: number;
   #completeAt: number | null = null;
   readonly #startedAt: number;
+  #hurriedAt = -Infinity;
 
   constructor(services: Services, objects: ObjectStore, limits: Partial<BucketLimits>) {
     const packBytes = Math.min(LIMITS.packBytes, Math.floor(services.memory.shareOf("bucket") / (PACKS_IN_MEMORY + 1)));
     this.services = services;
     this.store = new Store(services.io, objects);
-    this.limits = { ...LIMITS, packBytes, smallChunkBytes: Math.floor(packBytes / 16), ...limits };
+    const chunkSizes = { smallChunkBytes: Math.floor(packBytes / 16), tieredChunkBytes: Math.floor((limits.packBytes ?? packBytes) / 4) };
+    this.limits = { ...LIMITS, packBytes, ...chunkSizes, cacheBytes: services.memory.shareOf("history"), ...limits };
+    this.remoteLogs = new RemoteReader(this);
     this.#startedAt = this.#reportedAt = services.io.clock.mono();
     this.#writer = new Writer(this, (report) => this.#publish(report));
-    this.#restorer = new Restorer(this);
+    this.#restorer = new Restorer(this, this.#writer);
     const operator = new OperatorRequests(this, this.#writer, this.#restorer, () => this.health);
     this.#operations = {
-      survey: (request) => survey(services, request),
+      survey: (request) => survey(this, request),
       upload: (request) => this.#alone("upload", () => upload(this, request)),
       fill: (request) => this.#alone("fill", () => fill(this, request)),
+      evict: (copies) => evict(this, copies),
+      hurry: () => (void this.#writer.loop.wake(), Promise.resolve(null)),
+      locate: (query) => Promise.resolve(locate(this.#catalog.copyOf(query), query)),
+      epochs: (key) => {
+        const copy = this.#catalog.copyOf(key);
+        return Promise.resolve({ epochs: epochsOf(copy), endOffset: copy === undefined ? 0 : endOf(copy) });
+      },
+      damaged: ({ pack }) => (this.#writer.repair({ packs: [pack], hasManifests: false }), Promise.resolve(null)),
       report: (report) => Promise.resolve(this.#receive(report)),
       status: () => Promise.resolve(operator.status()),
       verify: () => Promise.resolve(operator.verify()),
@@ -78,6 +97,13 @@ export class NodeBucket implements Bucket, Context {
 
   get stats(): Bucket["stats"] {
     return this.store.stats;
+  }
+
+  /** @throws {StepFailed} */
+  get #catalog(): Catalog {
+    const { catalog } = this.#writer;
+    if (catalog === null) throw new StepFailed(this.#report.problem ?? "The controller has not read the bucket yet");
+    return catalog;
   }
 
   get health(): BucketHealth {
@@ -130,6 +156,7 @@ export class NodeBucket implements Bucket, Context {
       this.#follow(delta);
     });
     this.#follow(null);
+    this.services.storage.onUploadNeeded(() => this.#hurry());
     if (!wasRestoring) return;
     log("info", "Restoring the cluster from the bucket. Clients can connect afterward", { url: this.store.url });
     this.#restorer.onFailure = restored.reject;
@@ -165,6 +192,7 @@ export class NodeBucket implements Bucket, Context {
     this.#watching?.cancel();
     this.#writer.loop.close();
     this.#restorer.loop.close();
+    this.remoteLogs.close();
     this.store.close();
   }
 
@@ -185,10 +213,15 @@ export class NodeBucket implements Bucket, Context {
   }
 
   #atController<Name extends keyof Operations>(name: Name, request: RequestOf<Name>, deadline: Deadline): Promise<Row<ReplyOf<Name>>> {
-    const { io, controller } = this.services;
-    const { leader } = controller.quorum();
-    if (leader !== null) return this.call(leader, name, request, deadline.at - io.clock.mono());
-    return Promise.resolve(refused("NOT_CONTROLLER", "The cluster has no controller: check that a majority of the nodes runs"));
+    return atController(this, name, request, deadline.at - this.services.io.clock.mono());
+  }
+
+  /** Asks less often while the bucket has a problem. The next check of the disk repeats a lost request. */
+  #hurry(): void {
+    const now = this.services.io.clock.mono();
+    if (now - this.#hurriedAt < (this.#report.problem === null ? HURRY_MS : STEP_MS / 4) || this.isClosed) return;
+    this.#hurriedAt = now;
+    void atController(this, "hurry", null, STEP_MS);
   }
 
   async #execute<Name extends keyof Operations>(name: Name, request: RequestOf<Name>): Promise<Row<ReplyOf<Name>>> {
@@ -216,7 +249,11 @@ export class NodeBucket implements Bucket, Context {
     const { term } = this.services.controller.quorum();
     const isNew = term !== this.#term || delta === null || delta.configsChanged.some(({ type }) => type === "broker");
     this.#term = term;
-    if (isNew) void this.#writer.loop.wake();
+    const { image } = this.services.controller;
+    const isNewlyTiered = ({ topicId, tiers }: TopicImage) =>
+      tiers !== undefined && this.#writer.catalog?.topics.get(topicId)?.metadata.isTiered !== true;
+    const waitsForRound = ({ topicId, tiers }: TopicImage) => tiers?.keys().some((partition) => isUnchecked(image, { topicId, partition }));
+    if (isNew || delta.topicsChanged.some((topic) => isNewlyTiered(topic) || waitsForRound(topic))) void this.#writer.loop.wake();
     const concernsRestore = isNew || delta.brokersChanged ||
       [...delta.topicsCreated, ...delta.topicsChanged].some(({ restore }) => restore);
     if (concernsRestore) void this.#restorer.loop.wake();

@@ -108,14 +108,16 @@ export class OperatorRequests {
     );
     const losses = () => this.#writer.manifests?.catalog.deletions.filter(({ kind, metadata }) => kind === "lost" && isChosen(metadata));
     const lost = losses() ?? [];
-    if (name !== null && restored.length + lost.length === 0) {
+    const lacking = [...controller.image.topics.values()].filter((topic) => isChosen(topic) && this.#writer.lacking.has(topic.topicId));
+    if (name !== null && restored.length + lost.length + lacking.length === 0) {
       throw invalid(
         `Cannot confirm "${name}": it has no finished restore, and no lost records. "barnabas bucket status" lists those that have`,
       );
     }
     const topicIds = restored.map(({ topicId }) => topicId);
     await controller.changeBucket({ kind: "finishRestoreStep", step: "confirmed", topicIds }, io.deadlines.in("bucket.metadata", STEP_MS));
-    if (lost.length === 0) return;
+    if (lost.length + lacking.length === 0) return;
+    for (const { topicId } of lacking) this.#writer.giveUp(topicId);
     for (const { metadata, manifestNumber } of lost) this.#writer.confirmLoss(metadata.topicId, manifestNumber);
     if (await this.#nextRound() && losses()?.every((one) => !lost.includes(one))) return;
     throw new Refused(refused("REQUEST_TIMED_OUT", 'The bucket has not stored the confirmation yet. Check "barnabas bucket status" later'));

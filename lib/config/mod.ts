@@ -50,7 +50,7 @@ export {
   type SettingValue,
   unitOf,
 } from "./setting.ts";
-export { duringRestore, resolveTopicConfig, type TopicConfig } from "./topic_config.ts";
+export { duringRestore, NO_TIERING, resolveTopicConfig, type TopicConfig, withTiering } from "./topic_config.ts";
 export { topicSettings } from "./topic_settings.ts";
 export { clusterDefaults } from "./node_settings.ts";
 export { type ClusterAddresses, parseCluster } from "./voters.ts";

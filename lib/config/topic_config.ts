@@ -1,6 +1,6 @@
 /** Merges a topic's settings with the broker's defaults, in the form that storage and the append path use. */
 import { type BatchRules, type CompressionType, type ConfiguredMinInSync, type Int64, toNumberOrInfinity } from "../protocol/mod.ts";
-import type { TopicRestore } from "../state/metadata/image.ts";
+import type { TopicImage, TopicRestore } from "../state/metadata/image.ts";
 import type { LogSettings } from "../storage/types.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 import { topicSettingByName } from "./names.ts";
@@ -15,7 +15,19 @@ export interface TopicConfig {
   readonly throttledFollowers: ReadonlySet<string>;
   /** Whether the topic is being filled from the bucket. Clients cannot use it meanwhile. */
   readonly isFilling?: boolean;
+  readonly tiering: TieringConfig;
 }
+
+/** The settings of tiered storage (KIP-405, KIP-950). */
+export interface TieringConfig {
+  /** Whether tiering should begin. False for a compacted topic, and for one whose records are not copied to the bucket. */
+  readonly isEnabled: boolean;
+  /** Whether tiering should end, which deletes the records that only the bucket has. */
+  readonly isEnding: boolean;
+  readonly localRetention: NonNullable<LogSettings["localRetention"]>;
+}
+
+export const NO_TIERING: TieringConfig = { isEnabled: false, isEnding: false, localRetention: { ms: -1, bytes: -1, yieldsSpace: true } };
 
 const NO_REPLICAS: ReadonlySet<string> = new Set();
 
@@ -29,14 +41,28 @@ export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broke
   const ownNumber = (name: string, otherwise: Int64) => toNumberOrInfinity(own(name, otherwise));
   const replicas = (name: string) => overrides.has(name) ? new Set(own<readonly string[]>(name, [])) : NO_REPLICAS;
   const cleanup = own("cleanup.policy", broker.logCleanupPolicy);
+  const isCompacted = cleanup.includes("compact");
+  const isRemote = own("remote.storage.enable", broker.logRemoteStorageEnable);
+  const keepsAll = isCompacted || own("remote.log.copy.disable", false);
+  // With -2, records leave the disks when they are deleted, or when space is short.
+  const localLimit = (name: string, otherwise: Int64) => keepsAll ? -1 : Math.max(-1, ownNumber(name, otherwise));
   return {
+    tiering: {
+      isEnabled: isRemote && !isCompacted && own("bucket.enable", true),
+      isEnding: !isRemote && own("remote.log.delete.on.disable", false),
+      localRetention: {
+        ms: localLimit("local.retention.ms", broker.logLocalRetentionMs),
+        bytes: localLimit("local.retention.bytes", broker.logLocalRetentionBytes),
+        yieldsSpace: !keepsAll,
+      },
+    },
     log: {
       segmentBytes: own("internal.segment.bytes", own("segment.bytes", broker.logSegmentBytes)),
       segmentMs: ownNumber("segment.ms", broker.logRollMs),
       retentionBytes: ownNumber("retention.bytes", broker.logRetentionBytes),
       retentionMs: ownNumber("retention.ms", broker.logRetentionMs),
       indexIntervalBytes: own("index.interval.bytes", broker.logIndexIntervalBytes),
-      cleanupPolicy: { delete: cleanup.includes("delete"), compact: cleanup.includes("compact") },
+      cleanupPolicy: { delete: cleanup.includes("delete"), compact: isCompacted },
       minCompactionLagMs: ownNumber("min.compaction.lag.ms", broker.logCleanerMinCompactionLagMs),
       maxCompactionLagMs: ownNumber("max.compaction.lag.ms", broker.logCleanerMaxCompactionLagMs),
       minCleanableDirtyRatio: own("min.cleanable.dirty.ratio", broker.logCleanerMinCleanableRatio),
@@ -50,7 +76,7 @@ export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broke
       timestampBeforeMaxMs: own("message.timestamp.before.max.ms", broker.logMessageTimestampBeforeMaxMs),
       timestampAfterMaxMs: own("message.timestamp.after.max.ms", broker.logMessageTimestampAfterMaxMs),
       compression: codec(own("compression.type", broker.compressionType)),
-      compacted: cleanup.includes("compact"),
+      compacted: isCompacted,
     },
     minInsyncReplicas: own("min.insync.replicas", broker.minInsyncReplicas),
     throttledLeaders: replicas("leader.replication.throttled.replicas"),
@@ -64,6 +90,23 @@ export function duringRestore(config: TopicConfig, restore: TopicRestore | undef
   const isFilling = restore.source !== null;
   const keepsAll = { ...config.log, retentionMs: -1, retentionBytes: -1, keepsDuplicates: true };
   return { ...config, isFilling, log: isFilling || restore.isUnconfirmed ? keepsAll : config.log };
+}
+
+/** Eviction deletes whole segments, so a log needs several of them. Smaller ones would be too many while the bucket is down. */
+const TIERED_SEGMENT_BYTES_MIN = 16 * 1024 * 1024;
+
+/**
+ * Returns the settings that apply to a topic that is tiered, or is about to be. The controller then decides its retention.
+ * @param mayBegin whether the cluster writes to a bucket, and the topic is not internal.
+ */
+export function withTiering(config: TopicConfig, { tiers }: Pick<TopicImage, "tiers">, mayBegin: boolean): TopicConfig {
+  const tiering = mayBegin || !config.tiering.isEnabled ? config.tiering : { ...config.tiering, isEnabled: false };
+  if (!tiering.isEnabled && tiers === undefined) return tiering === config.tiering ? config : { ...config, tiering };
+  const { localRetention } = tiering;
+  const segmentBytesMax = localRetention.bytes < 0 ? Infinity : Math.max(TIERED_SEGMENT_BYTES_MIN, Math.ceil(localRetention.bytes / 4));
+  // Compaction would remove tombstones whose keys are still in the bucket.
+  const log = { ...config.log, localRetention, keepsDuplicates: true, segmentBytes: Math.min(config.log.segmentBytes, segmentBytesMax) };
+  return { ...config, tiering, log };
 }
 
 const codec = (name: string): BatchRules["compression"] => name === "uncompressed" ? "none" : name as CompressionType | "producer";

@@ -97,12 +97,10 @@ export const topicSettings = [
     THROTTLED,
   ),
   long("local.retention.bytes", -2, "Size of a partition that stays on the local disk: -2 is retention.bytes", {
-    ...NO_REMOTE_STORAGE,
     min: -2,
     synonyms: broker("log.local.retention.bytes"),
   }),
   long("local.retention.ms", -2, "Age up to which records stay on the local disk: -2 is retention.ms", {
-    ...NO_REMOTE_STORAGE,
     min: -2,
     synonyms: broker("log.local.retention.ms"),
   }),
@@ -163,11 +161,10 @@ export const topicSettings = [
     ...NO_REMOTE_STORAGE,
     synonyms: broker("log.remote.copy.lag.ms"),
   }),
-  flag("remote.log.copy.disable", false, "Whether segments are no longer copied to remote storage", NO_REMOTE_STORAGE),
-  flag("remote.log.delete.on.disable", false, "Whether remote segments are deleted when remote storage is disabled", NO_REMOTE_STORAGE),
-  flag("remote.storage.enable", false, "Whether segments are copied to remote storage", {
-    oneOf: ["false"],
-    form: { accepted: 'only "false", because Barnabas has no remote storage' },
+  flag("remote.log.copy.disable", false, "Whether no more records leave the disks. Those in the bucket stay readable"),
+  flag("remote.log.delete.on.disable", false, "Whether remote.storage.enable=false may delete the records that only the bucket has"),
+  flag("remote.storage.enable", false, "Whether old records leave the disks, and are read from the bucket", {
+    synonyms: broker("log.remote.storage.enable"),
   }),
   long("retention.bytes", -1, "Size of a partition above which its oldest segments are deleted: a negative number is no limit", {
     synonyms: broker("log.retention.bytes"),

@@ -27,6 +27,8 @@ const SHARES = {
   shareGroups: { fraction: 1 / 32, bytesMax: 256 * MIB },
   /** Objects on their way to or from the bucket. */
   bucket: { fraction: 1 / 16, bytesMax: 64 * MIB },
+  /** Records of tiered topics that were downloaded for readers, and their indexes. */
+  history: { fraction: 1 / 16, bytesMax: 256 * MIB },
 } as const;
 
 export type MemoryUse = keyof typeof SHARES;

@@ -4,6 +4,7 @@ import type { BucketLimits, NodeBucket } from "../bucket/mod.ts";
 import type { BrokerSettings } from "../config/mod.ts";
 import type { NodeController } from "../controller/mod.ts";
 import { DeadlineExceeded, type Io, IoFailed } from "../io/mod.ts";
+import { hasTieredPartitions, isProtectedTopic, type MetadataImage, type TopicImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
 import { SettingsRefused, type StartAttempt } from "./start_attempt.ts";
 
 interface Start {
@@ -22,6 +23,11 @@ export async function openBucket({ io, settings, tuning }: Start): Promise<(serv
   return (services) => new NodeBucket(services, objects, tuning?.bucket ?? {});
 }
 
+export function mayBeginTiering({ bucketUrl }: BrokerSettings, image: MetadataImage, { name }: TopicImage): boolean {
+  const writesToBucket = bucketUrl !== "" && image.bucket?.isReadOnly === false;
+  return writesToBucket && versionLevel(image) >= VERSION_LEVELS.tiering && !isProtectedTopic(name);
+}
+
 /** Call this before the node listens for clients. @throws {SettingsRefused} */
 export async function checkBucket(attempt: StartAttempt, bucket: NodeBucket | null, controller: NodeController, server: KafkaServer) {
   if (bucket !== null) {
@@ -30,6 +36,12 @@ export async function checkBucket(attempt: StartAttempt, bucket: NodeBucket | nu
     attempt.renewDeadline();
   }
   const restored = controller.image.bucket;
+  const tiered = bucket === null && restored !== null ? controller.image.topics.values().find(hasTieredPartitions) : undefined;
+  if (tiered !== undefined) {
+    throw new SettingsRefused(
+      `Cannot start: old records of "${tiered.name}" are only in the bucket. Start with "--bucket ${restored!.url}"`,
+    );
+  }
   if (restored?.isRestoring !== true) return;
   if (restored.url !== bucket?.health.url) {
     throw new SettingsRefused(`Cannot start: the cluster has not finished its restore. Start with "--bucket ${restored.url}"`);

@@ -64,6 +64,7 @@ import {
   parseListeners,
   resolveTopicConfig,
   saslListenersOf,
+  withTiering,
 } from "../config/mod.ts";
 import {
   Balancer,
@@ -81,7 +82,7 @@ import type { ClusterList } from "../peers/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
 import { type RegistryServices, SchemaCheck, SchemaLog, SchemaParser, schemaTopic } from "../registry/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
-import { checkBucket, openBucket, startBucket } from "./bucket.ts";
+import { checkBucket, mayBeginTiering, openBucket, startBucket } from "./bucket.ts";
 import { checkCleanup } from "./cleanup_check.ts";
 import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
 import { openOrRepair, OutdatedDirectory } from "./repair.ts";
@@ -467,7 +468,8 @@ async function startReplicas(
     storage,
     settingsOf: (topic) => {
       const config = resolveTopicConfig(topic.configs, settings);
-      return duringRestore(tuning?.log === undefined ? config : { ...config, log: { ...config.log, ...tuning.log } }, topic.restore);
+      const tuned = tuning?.log === undefined ? config : { ...config, log: { ...config.log, ...tuning.log } };
+      return withTiering(duringRestore(tuned, topic.restore), topic, mayBeginTiering(settings, controller.image, topic));
     },
     ...(links === null ? {} : { replicator: links.replicator }),
   });
@@ -545,6 +547,7 @@ function createBroker(
   const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
   const history = new History(services);
   const bucket = createBucket(services);
+  replicas.remoteLogs = bucket?.remoteLogs ?? null;
   const ofNodes = [...shares.handlers, ...bucket?.handlers ?? [], forwardedHttpHandler(history, context.logs ?? null)];
   const served = [...HANDLERS, ...OWN_HANDLERS, adminRequestHandler(http)];
   const handlers = guarded(forwarding?.wrap([...served, ...ofNodes]) ?? served, services.authorizer);

@@ -4,12 +4,12 @@
 import type { TopicConfig } from "../config/mod.ts";
 import type { Io, Timer } from "../io/mod.ts";
 import { type NodeId, type TopicIdPartition, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
-import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
+import { type MetadataDelta, type MetadataImage, type PartitionImage, type TopicImage, versionLevel } from "../state/mod.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { LocalPartition } from "./partition/partition.ts";
 import type { Replicator } from "./replicator.ts";
-import type { Partition, Partitions } from "./types.ts";
+import type { Partition, Partitions, RemoteLogs } from "./types.ts";
 
 /** Returns the current settings of a topic, including the node's defaults. */
 export type SettingsOf = (topic: TopicImage) => TopicConfig;
@@ -40,6 +40,8 @@ interface HostedTopic {
 }
 
 export class ReplicaSet implements Partitions {
+  /** Null on a node without a bucket. */
+  remoteLogs: RemoteLogs | null = null;
   readonly #dependencies: ReplicaSetDependencies;
   readonly #warn: NonNullable<ReplicaSetDependencies["warn"]>;
   readonly #byName = new Map<string, HostedTopic>();
@@ -49,12 +51,15 @@ export class ReplicaSet implements Partitions {
   readonly #deletions = new Set<Promise<void>>();
   /** Data directory with which each broker has last registered. */
   readonly #directories = new Map<NodeId, Uuid>();
+  readonly #remoteLogs = () => this.remoteLogs;
   #openTimer: Timer | null = null;
   #count = 0;
   /** Whether this node has lost its data, and has not registered with its new data directory yet. */
   #hasLostData = false;
   /** Broker epoch of this node's previous process, until this one has registered. Otherwise undefined. */
   #previousEpoch: number | undefined;
+  /** The parts of the metadata that decide whether topics may be tiered, when the topics were last configured. */
+  #tieringInputs: readonly unknown[] = [];
 
   constructor(dependencies: ReplicaSetDependencies) {
     this.#dependencies = dependencies;
@@ -106,6 +111,7 @@ export class ReplicaSet implements Partitions {
     const { io, storage, replicator, nodeId } = this.#dependencies;
     this.#previousEpoch = image.brokers.get(nodeId)?.brokerEpoch;
     this.#checkDirectories(image);
+    this.#tieringInputs = tieringInputs(image);
     for (const topic of image.topics.values()) {
       if (replicator === undefined && this.#count >= OPENED_PER_TURN) this.#postpone(topic);
       else this.#sync(topic, true);
@@ -138,7 +144,9 @@ export class ReplicaSet implements Partitions {
       for (const { topicId, partition } of [...this.#dependencies.storage.logs()]) this.#deleteIfMoved(image.topicById(topicId), partition);
     }
     if (delta.brokersChanged) this.#dependencies.replicator?.brokersChanged(this.all());
-    if (delta.configsChanged.some(({ type }) => type === "broker")) {
+    const before = this.#tieringInputs;
+    this.#tieringInputs = tieringInputs(image);
+    if (delta.configsChanged.some(({ type }) => type === "broker") || this.#tieringInputs.some((input, at) => input !== before[at])) {
       for (const topic of image.topics.values()) this.#configure(topic);
     }
   }
@@ -227,7 +235,7 @@ export class ReplicaSet implements Partitions {
       }
       if (present !== undefined) {
         present.update(state);
-        present.configure(settings);
+        present.configure(settings, topic.tiers?.get(state.partition));
         continue;
       }
       hosted ??= this.#add(topic);
@@ -245,14 +253,17 @@ export class ReplicaSet implements Partitions {
     // After a restart, this node must not lead in the old leader epoch, because it may have lost records. The controller starts a new epoch
     // when the node registers.
     const firstLedEpoch = isRestart && state.replicas.length > 1 ? state.leaderEpoch + 1 : 0;
-    return new LocalPartition(io, nodeId, topic.name, log, state, settings, replicator, firstLedEpoch);
+    const opened = new LocalPartition(io, nodeId, topic.name, log, state, settings, replicator, firstLedEpoch, this.#remoteLogs);
+    const tier = topic.tiers?.get(state.partition);
+    if (tier !== undefined) opened.configure(settings, tier);
+    return opened;
   }
 
   #configure(topic: TopicImage): void {
     const hosted = this.#openNow(this.#byId.get(topic.topicId));
     if (hosted === undefined) return;
     const settings = this.#dependencies.settingsOf(topic);
-    for (const partition of hosted.partitions) partition?.configure(settings);
+    for (const partition of hosted.partitions) partition?.configure(settings, topic.tiers?.get(partition.partition));
   }
 
   #close(topic: TopicImage): void {
@@ -301,6 +312,8 @@ export class ReplicaSet implements Partitions {
     this.#deletions.add(deletion);
   }
 }
+
+const tieringInputs = (image: MetadataImage): readonly unknown[] => [image.bucket, versionLevel(image)];
 
 function describe(log: PartitionLog): Record<string, unknown> {
   return {

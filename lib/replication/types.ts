@@ -6,7 +6,7 @@ import type { KafkaErrorName } from "../protocol/errors.ts";
 import type { NodeId, Uuid } from "../protocol/ids.ts";
 import type { Int64 } from "../protocol/int64.ts";
 import type { ValidationBudget } from "../protocol/mod.ts";
-import type { AbortedTransaction, ActiveProducer, EpochEnd, LogRead, TimestampOffset, TransactionMarker } from "../storage/types.ts";
+import type { AbortedRange, ActiveProducer, EpochEnd, LogRead, TimestampOffset, TransactionMarker } from "../storage/types.ts";
 import type { FirstBatches } from "./partition/first_batches.ts";
 import type { TransactionJoin, TransactionJoins } from "./partition/transaction_joins.ts";
 
@@ -77,7 +77,40 @@ export interface PartitionRead {
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
   /** Aborted transactions in the returned range, ordered by first offset. Null unless the reader is `committed`. */
-  readonly abortedTransactions: readonly AbortedTransaction[] | null;
+  readonly abortedTransactions: readonly AbortedRange[] | null;
+}
+
+/** Runs the part of a search that decodes batches. A caller can limit how many do so at once. */
+export type InTurn = <T>(search: () => Promise<T>) => Promise<T>;
+
+/** Asks for the first record with at least `timestamp`, or with `isLargest` for the one with the largest timestamp. */
+export interface RemoteSearch {
+  readonly timestamp: Int64;
+  readonly isLargest: boolean;
+  readonly deadline: Deadline;
+  readonly inTurn: InTurn;
+}
+
+/** What the controller reports about the copy of a tiered partition. */
+export interface UploadedLog {
+  readonly leaderEpoch: number;
+  /** A restore would find all records below this offset. */
+  readonly endOffset: number;
+  readonly bytes: number;
+}
+
+/**
+ * Reads the records that are only in the bucket: from `logStartOffset` to `localStartOffset` (decision 87). The calls throw
+ * `RecordsUnavailable` or `DeadlineExceeded` if the bucket fails.
+ */
+export interface RemoteLogs {
+  /** Returns whether `read` would return at once. If not, begins the download, and calls `changed` when it is worth asking again. */
+  prepare(partition: Partition, offset: number, changed: () => void): boolean;
+  /** Returns at least one batch if `atLeastOne` is set. */
+  read(partition: Partition, request: ReadRequest, deadline: Deadline): Promise<Pick<PartitionRead, "records" | "abortedTransactions">>;
+  search(partition: Partition, search: RemoteSearch): Promise<TimestampOffset | null>;
+  /** Returns the leader epochs of these records, each with its first offset. Some may begin after them. */
+  epochs(partition: Partition, deadline: Deadline): Promise<readonly (readonly [epoch: number, offset: number])[]>;
 }
 
 export interface Partition {
@@ -110,14 +143,26 @@ export interface Partition {
    */
   readonly isHighWatermarkCurrent: boolean;
   readonly lastStableOffset: number;
+  /** The first offset that clients can read. */
   readonly logStartOffset: number;
+  /** The first offset on this node's disk. In a tiered partition, the records from `logStartOffset` up to it are only in the bucket. */
+  readonly localStartOffset: number;
+  /** Whether `advanceLogStart` waits for the disk. */
+  readonly isDeleting: boolean;
+  /** The end of the records in the bucket, as far as this node knows. -1 if the partition is not tiered. */
+  readonly uploadedEnd: number;
+  /** Whether the log is being filled from the bucket, or must first continue the copy there. Clients cannot use it meanwhile. */
+  readonly isFilling: boolean;
   readonly logEndOffset: number;
   /** See `PartitionLog.cleanedTo` and `PartitionLog.purgeOffset`. */
   readonly cleanedTo: number;
   readonly purgeOffset: number;
   /** Compaction, also one that is running, may have removed records because of any below this offset. */
   readonly compactingTo: number;
+  /** The size on this node's disk. */
   readonly sizeBytes: number;
+  /** An estimate that includes the records which are only in the bucket. Lacks them until the controller's first report. */
+  readonly totalBytes: number;
   readonly settings: TopicConfig;
 
   /**
@@ -149,8 +194,12 @@ export interface Partition {
    * The call may happen before this function returns. After REQUEST_TIMED_OUT, the outcome of the append is unknown.
    */
   whenAcknowledged(lastOffset: number, acks: 1 | -1, deadline: Deadline, waiter: AcknowledgementWaiter, tag: number): void;
-  /** Reads records from `fetchOffset` on. @throws {OffsetOutOfRange} @throws {CorruptLog} */
+  /** Reads records from `fetchOffset` on. @throws {OffsetOutOfRange} @throws {CorruptLog} @throws {RecordsUnavailable} */
   read(request: ReadRequest, deadline: Deadline): Promise<PartitionRead>;
+  /** Returns false if a read at `offset` would wait for the bucket. The download then begins, and the subscribers learn of its end. */
+  prepareRead(offset: number): boolean;
+  /** Lets the uploaded records leave the disk with the next `Storage.evict`. */
+  uploaded(copy: UploadedLog): void;
   /**
    * Returns how many bytes can be read from `offset` on, without accessing the disk. The result may be too low, but is 0 only if there is
    * nothing to read.
@@ -169,12 +218,19 @@ export interface Partition {
    * @param allowsFollower also accepts a follower that `servesConsumers`.
    */
   checkEpoch(currentLeaderEpoch: number, allowsFollower?: boolean): KafkaErrorName | null;
+  /** Uses only the disk. An epoch that has ended before the local start ends there. */
   epochEnd(leaderEpoch: number): EpochEnd;
+  /** Uses only the disk. Returns -1 for most offsets below the local start. */
   epochAt(offset: number): number;
-  findTimestamp(timestamp: Int64, deadline: Deadline): Promise<TimestampOffset | null>;
-  maxTimestamp(deadline: Deadline): Promise<TimestampOffset | null>;
+  /** Like `epochEnd`, for the whole log. This and the next three calls throw `RecordsUnavailable` if they need a bucket that fails. */
+  findEpochEnd(leaderEpoch: number, deadline: Deadline): Promise<EpochEnd>;
+  findEpochAt(offset: number, deadline: Deadline): Promise<number>;
+  findTimestamp(timestamp: Int64, deadline: Deadline, inTurn?: InTurn): Promise<TimestampOffset | null>;
+  maxTimestamp(deadline: Deadline, inTurn?: InTurn): Promise<TimestampOffset | null>;
+  /** Returns the offset for `advanceLogStart`. @throws the errors of `deleteRecords`. */
+  deletionTarget(offset: number): number;
   /**
-   * Deletes the records below `offset` and returns the new log start offset. Pass -1 to delete up to the high watermark.
+   * Deletes the records below `offset` from the disks, and returns the new log start offset. Pass -1 to delete up to the high watermark.
    * @throws {OffsetOutOfRange} if `offset` is above the high watermark.
    */
   deleteRecords(offset: number, deadline: Deadline): Promise<number>;

@@ -18,6 +18,7 @@ export {
   type StorageLog,
   type StorageSettings,
 } from "./settings.ts";
+export { type BatchSource, firstAtOrAfter, largestTimestamp } from "./log/timestamp_search.ts";
 export { isSequenceBefore } from "./log/producers/sequences.ts";
 export { NodeStorage } from "./node_storage.ts";
 export { RETIRED, type Witness } from "./directory/witness.ts";

@@ -22,7 +22,7 @@ import { Patience } from "./patience.ts";
 import { PendingDeletions } from "./cleanup/pending_deletions.ts";
 import { recover } from "./checkpoint/recovery.ts";
 import { DEFAULT_LOG_SETTINGS, type StorageSettings } from "./settings.ts";
-import { DiskSpaceMonitor } from "./directory/disk_space_monitor.ts";
+import { DiskSpaceMonitor, type SpaceListener } from "./directory/disk_space_monitor.ts";
 import type { Backpressure, DamageReport, LogSettings, OtherReplicas, Storage, StorageHealth, StorageStats } from "./types.ts";
 import { WalFiles } from "./wal/file.ts";
 import type { WalPosition } from "./wal/frame.ts";
@@ -32,6 +32,8 @@ import { Witness } from "./directory/witness.ts";
 import { Writeback } from "./checkpoint/writeback.ts";
 
 const FILE_MS = 30_000;
+/** Fewer bytes are not worth an early upload. */
+const UPLOAD_BYTES_MIN = 256 * 1024;
 
 export class NodeStorage implements Storage {
   readonly raft: StoredRaft;
@@ -65,6 +67,9 @@ export class NodeStorage implements Storage {
   /** Numbers of the WAL files in use, oldest first. Files created since the last checkpoint may be missing from this list. */
   #generations: number[] = [];
   #worksInBackground = false;
+  #onUploadNeeded = (): void => {};
+  /** Whether tiered logs are making room. */
+  #isShortOfSpace = false;
   #closing = false;
 
   constructor(plainIo: Io, settings: StorageSettings, directory: string, claim: DataDirectory) {
@@ -88,7 +93,7 @@ export class NodeStorage implements Storage {
     });
     this.raft = new StoredRaft(io, `${directory}/raft`);
     this.witness = new Witness(io, directory, (error) => this.#backgroundFailed("witness", error));
-    this.#space = new DiskSpaceMonitor(io, directory, settings, () => this.#spaceChanged());
+    this.#space = new DiskSpaceMonitor(io, directory, settings, () => this.#spaceChanged(), (space) => this.#spaceChecked(space));
     this.#writeback = new Writeback(io, settings, {
       drained: () => this.#wal?.wake(),
       failed: (error) => this.#backgroundFailed("segment.write", error),
@@ -239,6 +244,16 @@ export class NodeStorage implements Storage {
 
   uncompactedOffsets(): ReadonlyMap<Uuid, number> {
     return this.#sumByTopic((log) => log.settings.cleanupPolicy.compact && log.cleanedTo === 0 ? log.logEndOffset - log.logStartOffset : 0);
+  }
+
+  async evict(): Promise<void> {
+    if (this.#worksInBackground) await this.#maintenance.evict();
+    // A check of the space evicts as many more records as the disk needs.
+    if (this.#isShortOfSpace || this.#space.isFull) await this.#space.check();
+  }
+
+  onUploadNeeded(listener: () => void): void {
+    this.#onUploadNeeded = listener;
   }
 
   postponeCompaction(ms: number): void {
@@ -499,8 +514,21 @@ export class NodeStorage implements Storage {
     this.#wal?.fail(`${what} failed: ${error instanceof Error ? error.message : String(error)}`);
   }
 
+  #spaceChecked({ usableBytes, missingBytes }: Parameters<SpaceListener>[0]): void {
+    const evictableBytes = missingBytes > 0 && this.#worksInBackground && !this.#closing ? this.#maintenance.evictableBytes : 0;
+    this.#isShortOfSpace = evictableBytes > 0;
+    this.#pendingDeletions.diskIsFull(this.#space.isFull || this.#isShortOfSpace);
+    if (!this.#isShortOfSpace) return;
+    void this.#maintenance.evict(missingBytes).then(() => {
+      const bytesLeft = this.#maintenance.evictableBytes;
+      const isStillShort = evictableBytes - bytesLeft < missingBytes;
+      // On a disk that other data has filled, early uploads would only cost requests.
+      if (isStillShort && bytesLeft >= Math.max(UPLOAD_BYTES_MIN, usableBytes / 4)) this.#onUploadNeeded();
+    });
+  }
+
   #spaceChanged(): void {
-    this.#pendingDeletions.diskIsFull(this.#space.isFull);
+    this.#pendingDeletions.diskIsFull(this.#space.isFull || this.#isShortOfSpace);
     this.#healthChanged();
     this.#wal?.wake();
     this.#writeback.look();

@@ -34,6 +34,11 @@ export interface LogSettings {
   /** Whether compaction must wait. */
   readonly keepsDuplicates?: boolean;
   readonly fileDeleteDelayMs: number;
+  /**
+   * Set for tiered storage. Storage then ignores `retentionBytes` and `retentionMs`, and deletes only what `PartitionLog.tier` allows.
+   * A limit of -1 is none. With `yieldsSpace`, records also leave when the disk is short of space.
+   */
+  readonly localRetention?: { readonly ms: number; readonly bytes: number; readonly yieldsSpace: boolean };
 }
 
 export interface EpochEnd {
@@ -84,6 +89,11 @@ export type MarkerCheck =
 export interface AbortedTransaction {
   readonly producerId: number;
   readonly firstOffset: number;
+}
+
+/** An aborted transaction with the offset of its marker. */
+export interface AbortedRange extends AbortedTransaction {
+  readonly lastOffset: number;
 }
 
 /** Result of a read: complete batches in offset order. They may lie in pooled buffers, so release `bufferRef` after sending them. */
@@ -183,6 +193,10 @@ export interface PartitionLog extends TopicIdPartition {
   /** Latest leader epoch of the records, -1 if there is none. */
   readonly latestEpoch: number;
   readonly sizeBytes: number;
+  /** Estimates the size of the records from `offset` on. */
+  bytesFrom(offset: number): number;
+  /** For tiered storage: the records below `startOffset` are deleted, and the bucket has those below `uploadedEnd`. Not saved. */
+  readonly tier: { startOffset: number; uploadedEnd: number };
   /**
    * Why this log is offline, for example because of a missing segment or a wrong checksum. Null if it is online. Other logs are not
    * affected.
@@ -199,7 +213,7 @@ export interface PartitionLog extends TopicIdPartition {
   /** Returns whether the producer has an open transaction with this epoch in this log. */
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   /** Returns the aborted transactions with records between `from` and `end` (exclusive), ordered by first offset. @throws {CorruptLog} */
-  abortedTransactions(from: number, end: number): Promise<readonly AbortedTransaction[]>;
+  abortedTransactions(from: number, end: number): Promise<readonly AbortedRange[]>;
   /**
    * Appends the batches in `bytes` and fills in the base offset and leader epoch of each batch. The batches must be complete, with valid
    * checksums and sequence numbers. If this throws, nothing was appended.
@@ -367,6 +381,10 @@ export interface Storage {
   expiringOffsets(atMs: number): ReadonlyMap<Uuid, number>;
   /** Returns the number of offsets in logs that await their first compaction, for each topic that has some. */
   uncompactedOffsets(): ReadonlyMap<Uuid, number>;
+  /** Deletes the records of tiered logs that may leave the disk now. Call this after a change of `PartitionLog.tier`. Never rejects. */
+  evict(): Promise<void>;
+  /** Calls `listener` while the disk is short of space, and tiered logs have records that could leave it after their upload. */
+  onUploadNeeded(listener: () => void): void;
   /** Starts no compaction for this time. */
   postponeCompaction(ms: number): void;
   /** Commits pending appends, writes a final checkpoint, closes all files and releases the directory's lock. */

@@ -20,7 +20,7 @@ import { abortedBy } from "../../lib/storage/log/segments/aborted_transactions.t
 import { EpochHistory } from "../../lib/storage/log/epochs.ts";
 import { ProducerStates } from "../../lib/storage/log/producers/producers.ts";
 import type {
-  AbortedTransaction,
+  AbortedRange,
   ActiveProducer,
   EpochEnd,
   LogRead,
@@ -75,6 +75,10 @@ export class MemoryLog implements PartitionLog {
   get latestEpoch(): number {
     return this.#epochs.latest;
   }
+  readonly tier = { startOffset: 0, uploadedEnd: 0 };
+  bytesFrom(offset: number): number {
+    return this.batches.reduce((sum, { bytes }) => sum + (lastOffsetOf(bytes) >= offset ? bytes.length : 0), 0);
+  }
   get sizeBytes(): number {
     return this.batches.reduce((sum, { bytes }) => sum + bytes.byteLength, 0);
   }
@@ -107,7 +111,7 @@ export class MemoryLog implements PartitionLog {
     return this.#producers.isInTransaction(producerId, producerEpoch);
   }
 
-  abortedTransactions(from: number, end: number): Promise<readonly AbortedTransaction[]> {
+  abortedTransactions(from: number, end: number): Promise<readonly AbortedRange[]> {
     const all = this.batches.flatMap(({ bytes }) => abortedBy(bytes, 0) ?? []);
     const found = all.filter(({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < end);
     return Promise.resolve(found.sort((a, b) => a.firstOffset - b.firstOffset));

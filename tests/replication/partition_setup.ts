@@ -1,6 +1,6 @@
 /** Shared setup for partition tests: settings, batches, and a partition with a log that the test controls. */
 import { INT64_MAX } from "../../lib/protocol/mod.ts";
-import type { TopicConfig } from "../../lib/config/mod.ts";
+import { NO_TIERING, type TopicConfig } from "../../lib/config/mod.ts";
 import type { Deadline, Io } from "../../lib/io/mod.ts";
 import { type KafkaErrorName, type NodeId, nodeId, type Uuid } from "../../lib/protocol/mod.ts";
 import { type BatchRules, encodeBatch, type NewBatch } from "../../lib/protocol/records/mod.ts";
@@ -40,6 +40,7 @@ export const SETTINGS: TopicConfig = {
   log: LOG_SETTINGS,
   minInsyncReplicas: 1,
   batch: BATCH_RULES,
+  tiering: NO_TIERING,
   throttledLeaders: new Set(),
   throttledFollowers: new Set(),
 };

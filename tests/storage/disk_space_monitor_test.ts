@@ -14,7 +14,7 @@ async function startMonitor(totalBytes = 1e9, minFreeBytes: number | null = 1e6)
   const disk = { freeBytes: totalBytes, space: () => Promise.resolve({ totalBytes, freeBytes: disk.freeBytes }) };
   const { timers, deadlines } = timeOnly(time);
   const io = { timers, deadlines, disk } as unknown as Io;
-  const monitor = new DiskSpaceMonitor(io, "/data", { ...DEFAULT_STORAGE_SETTINGS, minFreeBytes }, () => {});
+  const monitor = new DiskSpaceMonitor(io, "/data", { ...DEFAULT_STORAGE_SETTINGS, minFreeBytes }, () => {}, () => {});
   await monitor.check();
   const isFullAfter = async (ms: number) => {
     time.advance(ms);

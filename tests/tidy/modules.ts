@@ -161,6 +161,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: {
       broker: "the services of a node, and requests to other nodes",
       config: "its settings, and those that delete records",
+      storage: "the errors of reads, and the search by timestamp",
       io: "the object store, deadlines, timers",
       protocol: "record batches and error names",
       state: "the metadata image, and the records of groups",

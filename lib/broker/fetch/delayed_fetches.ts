@@ -12,6 +12,8 @@ export interface WatchedPartition {
   readonly allowsFollower?: boolean;
   /** Value of `partition.readableBytes()` before the fetch's first read. Any growth since then counts towards `min_bytes`. */
   readonly readableBytesBefore: number;
+  /** Whether the first read has left out the records, because they are only in the bucket. The end of their download ends the delay. */
+  readonly isDownloading?: boolean;
 }
 
 interface FetchClient {
@@ -84,9 +86,10 @@ class DelayedFetch {
       let counted = readableBytesBefore;
       const check = () => {
         const readable = partition.readableBytes(reader);
-        this.#missingBytes -= Math.min(readable - counted, target.maxBytes);
+        if (watched.isDownloading !== true) this.#missingBytes -= Math.min(readable - counted, target.maxBytes);
         counted = readable;
-        if (this.#missingBytes <= 0 || mustRespond(watched)) this.finish();
+        const isDownloaded = watched.isDownloading === true && partition.prepareRead(target.fetchOffset);
+        if (this.#missingBytes <= 0 || isDownloaded || mustRespond(watched)) this.finish();
       };
       // Check once now, because records may have arrived since the partition was read.
       check();

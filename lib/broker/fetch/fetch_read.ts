@@ -92,15 +92,27 @@ function rowsWithoutRecords(candidates: readonly FetchCandidate[], reader: Reade
   });
 }
 
-/** Returns how much memory to reserve for reading a partition. Returns 0 if there is nothing to read. */
+/** Returns how much memory to reserve for reading a partition. Returns 0 if there is nothing to read, or if it is not downloaded yet. */
 export function wantedBytes({ target, partition }: FetchCandidate, reader: Reader): number {
   if (target.maxBytes === WITHOUT_RECORDS || partition.availableBytes(target.fetchOffset, reader) === 0) return 0;
-  return Math.max(1, Math.min(target.maxBytes, partition.sizeBytes));
+  if (!partition.prepareRead(target.fetchOffset)) return 0;
+  return Math.max(1, Math.min(target.maxBytes, readableSize(partition)));
 }
 
+const readableSize = (partition: Partition): number =>
+  partition.logStartOffset < partition.localStartOffset ? Infinity : partition.sizeBytes;
+
+/** Returns whether the records of a fetch are being downloaded from the bucket. */
+export const isDownloading = ({ target, partition }: FetchCandidate): boolean =>
+  target.maxBytes !== WITHOUT_RECORDS && !partition.prepareRead(target.fetchOffset);
+
 /** Estimates the size of a batch that is read whole, however little memory the fetch has got. */
-export function firstBatchBytes({ settings, sizeBytes }: Partition): number {
-  return Math.min(sizeBytes, BATCH_RESERVATION_BYTES_MAX, Math.max(GRANT_BYTES_MIN, settings.batch.maxMessageBytes));
+export function firstBatchBytes(partition: Partition): number {
+  return Math.min(
+    readableSize(partition),
+    BATCH_RESERVATION_BYTES_MAX,
+    Math.max(GRANT_BYTES_MIN, partition.settings.batch.maxMessageBytes),
+  );
 }
 
 export const readerOf = ({ isolationLevel }: FetchRequest): Reader => isolationLevel === READ_COMMITTED ? "committed" : "consumer";

@@ -38,7 +38,7 @@ export const isReadable = (partition: Partition): boolean => partition.isLeader 
 /** Returns whether the replica has records at the fetch offset, and the leader epoch that the client expects. */
 export function canRead({ target: { fetchOffset, currentLeaderEpoch }, partition }: FetchCandidate, reader: Reader): boolean {
   if (!isReadable(partition) || currentLeaderEpoch >= 0 && currentLeaderEpoch !== partition.leaderEpoch) return false;
-  return fetchOffset >= partition.logStartOffset && partition.availableBytes(fetchOffset, reader) > 0;
+  return fetchOffset >= Math.max(partition.logStartOffset, partition.localStartOffset) && partition.availableBytes(fetchOffset, reader) > 0;
 }
 
 const readers = new WeakMap<ConnectionInfo, ReplicaReader>();

@@ -3,6 +3,7 @@
  * - Supports full and incremental sessions, and fetches without a session (KIP-227). If the records of a session do not fit into one
  *   response, the next response starts with the remaining partitions.
  * - With fewer than `min_bytes`, the response waits for new records or for `max_wait_ms`.
+ * - A partition whose records are only in the bucket stays empty until they are downloaded. It does not delay the others.
  * - Consumers read up to the high watermark, or up to the last stable offset with `read_committed`.
  * - `max_bytes` limits the response and `partition_max_bytes` each partition, but the first batch is always whole (KIP-74).
  * - Errors include the current leader (KIP-951). `lastFetchedEpoch` detects diverging logs (KIP-595).
@@ -32,6 +33,7 @@ import {
   type FetchRow,
   firstBatchBytes,
   hasMore,
+  isDownloading,
   readerOf,
   readRecords,
   replicaOf,
@@ -212,11 +214,18 @@ async function fetchRecords(
   const until = narrow(context.deadline, "fetch.wait", io.clock.mono(), Math.min(request.maxWaitMs, WAIT_MS_MAX));
 
   const readableBytes = candidates.map(({ partition }) => partition.readableBytes(reader));
+  const downloading = candidates.map(isDownloading);
   const first = await read(candidates, reader, maxBytes, until, context);
-  if (first.urgent || first.byteLength >= minBytes || until.at <= io.clock.mono() || hasMore(first, candidates, reader)) return first;
+  // A client with a `min_bytes` of 0 would take an empty response for the end of the log, or ask again at once.
+  const missingBytes = Math.max(minBytes, downloading.includes(true) ? 1 : 0) - first.byteLength;
+  if (first.urgent || missingBytes <= 0 || until.at <= io.clock.mono() || hasMore(first, candidates, reader)) return first;
   for (const bufferRef of first.bufferRefs) bufferRef.release();
-  const watched = candidates.map((candidate, at): WatchedPartition => ({ ...candidate, readableBytesBefore: readableBytes[at]! }));
-  await delayedFetches.wait(watched, reader, minBytes - first.byteLength, until, context);
+  const watched = candidates.map((candidate, at): WatchedPartition => ({
+    ...candidate,
+    readableBytesBefore: readableBytes[at]!,
+    isDownloading: downloading[at]!,
+  }));
+  await delayedFetches.wait(watched, reader, missingBytes, until, context);
   if (context.isGone) return { ...first, byteLength: 0, bufferRefs: [], rows: [] };
   return read(candidates, reader, maxBytes, until, context);
 }

@@ -1,8 +1,8 @@
 /**
  * ListOffsets, versions 1-11: finds the first offset with at least the given timestamp.
  * - Special timestamps: -1 is the end of the log (the last stable offset with `read_committed`), -2 the start, -3 the record with the
- *   largest timestamp (KIP-734), -4 the start on the local disk. -5 and -6 refer to tiered storage, which this broker does not have, and
- *   return offset -1 (KIP-1005, KIP-1023).
+ *   largest timestamp (KIP-734), -4 the start on the local disk. -5 is the last offset in the bucket, and -6 the next one. Without
+ *   tiered storage, these two return offset -1 (KIP-1005, KIP-1023).
  * - A new leader returns OFFSET_NOT_AVAILABLE until it knows which records are committed (KIP-207). Otherwise the end of the log could go
  *   backwards.
  * - A partition that occurs twice gets a single INVALID_REQUEST result. If the request version is too old for a special timestamp, the
@@ -64,9 +64,7 @@ export const listOffsets = handler<ListOffsetsRequest, ListOffsetsResponse>({
     });
     const found = await mapBounded(lookups, CONCURRENT_LOOKUPS_MAX, ({ topic, at }) => {
       if (repeated.has(at)) return Promise.resolve(errorRow(at, "INVALID_REQUEST"));
-      const isSearch = at.timestamp >= 0 || at.timestamp === MAX_TIMESTAMP;
-      const run = () => lookUp(topic, at, request, context);
-      return isSearch ? inTurn(run, context).catch((error) => errorRow(at, kafkaErrorOf(error))) : run();
+      return lookUp(topic, at, request, context);
     });
     const isStillLed = await confirmLeadership(led.flatMap((one) => one ?? []), context);
     const rows = found.map((row, at) => {
@@ -128,7 +126,9 @@ async function lookUp(
     : partition.highWatermark;
   const isEndKnown = request.replicaId !== CONSUMER || partition.isHighWatermarkCurrent;
   try {
-    const found = timestamp === LATEST && !isEndKnown ? null : await offsetAt(partition, timestamp, end, context.deadline);
+    const found = timestamp === LATEST && !isEndKnown
+      ? null
+      : await offsetAt(partition, timestamp, end, context.deadline, (search) => inTurn(search, context));
     // This node has just become leader, and may know a high watermark that is too low. The requested record may be above it.
     if (found === null && !isEndKnown && (timestamp >= 0 || timestamp === LATEST || timestamp === MAX_TIMESTAMP)) {
       return errorRow(at, context.apiVersion >= 5 ? "OFFSET_NOT_AVAILABLE" : "LEADER_NOT_AVAILABLE");

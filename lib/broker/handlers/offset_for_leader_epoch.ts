@@ -14,8 +14,12 @@ import {
 } from "../../protocol/mod.ts";
 import { hasOnCluster, perItem, topicDenial } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
+import { mapBounded } from "../bounded.ts";
+import { kafkaErrorOf } from "../error_mapping.ts";
 import { confirmLeadership, type Leadership, leadershipOf } from "../operations/leadership.ts";
 import { missingPartition } from "../operations/led_partition.ts";
+
+const CONCURRENT_LOOKUPS_MAX = 8;
 
 type PartitionRequest = OffsetForLeaderEpochRequest["topics"][number]["partitions"][number];
 type PartitionResponse = OffsetForLeaderEpochResponse["topics"][number]["partitions"][number];
@@ -30,16 +34,16 @@ export const offsetForLeaderEpoch = handler<OffsetForLeaderEpochRequest, OffsetF
 
   async handle(request, context) {
     const led = new Map<PartitionResponse, Leadership>();
-    const topics = request.topics.map(({ topic, partitions }) => ({
-      topic,
-      partitions: partitions.map((at) => endOf(topic, at, context, led)),
-    }));
+    const lookups = request.topics.flatMap(({ topic, partitions }) => partitions.map((at) => ({ topic, at })));
+    const rows = await mapBounded(lookups, CONCURRENT_LOOKUPS_MAX, ({ topic, at }) => endOf(topic, at, context, led));
     const isStillLed = await confirmLeadership([...led.values()], context);
     const confirmed = (row: PartitionResponse): PartitionResponse => {
       const one = led.get(row);
       return one === undefined || isStillLed(one) ? row : errorRow(row, "NOT_LEADER_OR_FOLLOWER");
     };
-    return { throttleTimeMs: 0, topics: topics.map(({ topic, partitions }) => ({ topic, partitions: partitions.map(confirmed) })) };
+    let next = 0;
+    const topics = request.topics.map(({ topic, partitions }) => ({ topic, partitions: partitions.map(() => confirmed(rows[next++]!)) }));
+    return { throttleTimeMs: 0, topics };
   },
 
   refuse: (request, error) => ({
@@ -48,19 +52,24 @@ export const offsetForLeaderEpoch = handler<OffsetForLeaderEpochRequest, OffsetF
   }),
 });
 
-function endOf(
+async function endOf(
   topic: string,
   at: PartitionRequest,
-  { services }: RequestContext,
+  { services, deadline }: RequestContext,
   led: Map<PartitionResponse, Leadership>,
-): PartitionResponse {
+): Promise<PartitionResponse> {
   const partition = services.partitions.byName(topic, at.partition);
   if (partition === null) return errorRow(at, missingPartition(services, topic, at.partition));
   const refused = partition.checkEpoch(at.currentLeaderEpoch);
   if (refused !== null) return errorRow(at, refused);
-  const row = { errorCode: 0, partition: at.partition, ...partition.epochEnd(at.leaderEpoch) };
-  led.set(row, leadershipOf(partition));
-  return row;
+  const leadership = leadershipOf(partition);
+  try {
+    const row = { errorCode: 0, partition: at.partition, ...await partition.findEpochEnd(at.leaderEpoch, deadline) };
+    led.set(row, leadership);
+    return row;
+  } catch (error) {
+    return errorRow(at, kafkaErrorOf(error, "fetch"));
+  }
 }
 
 function errorRow(at: Pick<PartitionRequest, "partition">, error: KafkaErrorName): PartitionResponse {

@@ -30,7 +30,12 @@ export async function deleteRecordsBefore(
     return refused("LEADER_NOT_AVAILABLE", `Cannot delete the records of "${topic}-${index}": ${why}. Try again`);
   }
   try {
-    return { ok: true, value: await partition.value.deleteRecords(offset, deadline) };
+    const target = partition.value.deletionTarget(offset);
+    const isTiered = partition.value.settings.log.localRetention !== undefined;
+    if (isTiered && !await deleteInMetadata(services, partition.value, target, deadline)) {
+      return refused("NOT_LEADER_OR_FOLLOWER", `Cannot delete the records of "${topic}-${index}": its leader has changed. Try again`);
+    }
+    return { ok: true, value: await partition.value.deleteRecords(target, deadline) };
   } catch (error) {
     const name = kafkaErrorOf(error);
     if (name === "OFFSET_OUT_OF_RANGE") {
@@ -39,6 +44,15 @@ export async function deleteRecordsBefore(
     }
     return refused(name, error instanceof Error ? error.message : String(error));
   }
+}
+
+/** The log start of a tiered partition is in the metadata. Returns false if the controller knows of another leader epoch. */
+async function deleteInMetadata({ controller }: Services, led: Partition, startOffset: number, deadline: Deadline): Promise<boolean> {
+  const { topicId, partition, leaderEpoch } = led;
+  if (startOffset <= led.logStartOffset) return true;
+  const changes = [{ topicId, partition, leaderEpoch, action: "delete", startOffset }] as const;
+  await controller.changeBucket({ kind: "changeTiers", changes }, deadline);
+  return led.isLeader && led.leaderEpoch === leaderEpoch;
 }
 
 /** Returns false if a client may have seen a higher high watermark: this node has just become leader (KIP-207), or may have been replaced. */

@@ -12,7 +12,7 @@ export interface PartitionName {
 /** Returns a partition that this node leads, or an error that names the partition's leader. */
 export function ledPartition(services: Services, topic: string, index: number): Row<Partition> {
   const partition = services.partitions.byName(topic, index);
-  if (partition?.settings.isFilling) {
+  if (partition?.isFilling) {
     return refused("NOT_LEADER_OR_FOLLOWER", `"${topic}" is being restored from the bucket: "barnabas bucket status" shows the progress`);
   }
   if (partition?.isLeader) return { ok: true, value: partition };

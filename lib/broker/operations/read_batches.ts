@@ -19,8 +19,8 @@ import type { PartitionName } from "./led_partition.ts";
 
 /** The last version of Fetch that has topic names. */
 const FETCH_VERSION = 12;
-/** Maximum time to wait for the memory of the response. The deadline of the call usually ends the wait earlier. */
-const MEMORY_WAIT_MS = 600_000;
+/** Maximum time to wait for the memory of the response, or for the bucket. The deadline of the call usually ends the wait earlier. */
+const WAIT_MS = 600_000;
 
 export interface BatchRange extends PartitionName {
   /** Offset to read. The first batch may begin before it. */
@@ -39,7 +39,15 @@ export interface ReadBatch {
 }
 
 /** Returns the next batches, or none at the end of the readable log. @throws {DeadlineExceeded} */
-export function readBatches(services: Services, range: BatchRange, call: Call): Promise<Row<readonly ReadBatch[]>> {
+export async function readBatches(services: Services, range: BatchRange, call: Call): Promise<Row<readonly ReadBatch[]>> {
+  const { topic, partition, from } = range;
+  const row = await fetchBatches(services, range, call);
+  if (!row.ok || row.value.length > 0 || from >= (services.partitions.byName(topic, partition)?.localStartOffset ?? 0)) return row;
+  const why = 'the records are only in the bucket, which has not sent them in time. Try again, or check "barnabas bucket status"';
+  return refused("KAFKA_STORAGE_ERROR", `Cannot read partition ${partition} of "${topic}" at offset ${from}: ${why}`);
+}
+
+function fetchBatches(services: Services, range: BatchRange, call: Call): Promise<Row<readonly ReadBatch[]>> {
   const { topic, partition, from, maxBytes, isCommittedOnly } = range;
   const unused = {
     currentLeaderEpoch: -1,
@@ -52,7 +60,7 @@ export function readBatches(services: Services, range: BatchRange, call: Call): 
     clusterId: null,
     replicaId: -1,
     replicaState: { replicaId: -1, replicaEpoch: -1 },
-    maxWaitMs: MEMORY_WAIT_MS,
+    maxWaitMs: WAIT_MS,
     minBytes: 0,
     maxBytes,
     isolationLevel: isCommittedOnly ? 1 : 0,

@@ -129,7 +129,9 @@ export class SharePartition {
   next(from = 0): Span | null {
     if (this.isClosed || this.storeProblem !== null) return null;
     const { rules, partition } = this;
-    return this.window.next(from, rules.isCommittedOnly ? partition.lastStableOffset : partition.highWatermark, rules);
+    const span = this.window.next(from, rules.isCommittedOnly ? partition.lastStableOffset : partition.highWatermark, rules);
+    // A download from the bucket must not delay the other partitions of a fetch. Its end wakes the waiting fetches.
+    return span !== null && partition.prepareRead(span.first) ? span : null;
   }
 
   /** Runs the reads of fetches one after the other. Otherwise they would all read the same records. Each read has a deadline. */

@@ -56,7 +56,7 @@ export class SharePartitions implements ShareNode {
     if (known?.refresh()) return { ok: true, value: known };
     if (this.#opening.has(key)) return this.#opening.get(key)!.result;
     const partition = this.services.partitions.byId(id.topicId, id.partition);
-    if (this.#isClosed || !partition?.isLeader || partition.settings.isFilling) return NOT_LED;
+    if (this.#isClosed || !partition?.isLeader || partition.isFilling) return NOT_LED;
     if (!this.#makeRoom()) {
       return refused("KAFKA_STORAGE_ERROR", `This node has no memory for more than its ${this.#open.size} partitions of share groups`);
     }

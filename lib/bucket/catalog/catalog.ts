@@ -25,7 +25,7 @@ export class Catalog {
   readonly #deletions = new Map<string, StoredDeletion>();
   /** Size of the chunks that each pack still has. */
   readonly #liveBytes = new Map<string, number>();
-  /** The packs that the current manifest changes, and whether it has cut off a part of one of their chunks. */
+  /** The packs that the current manifest changes, and whether it has left a part of them unused. */
   readonly #touched = new Map<string, boolean>();
   #snapshots: readonly Snapshot[] = [];
   #header: ManifestHeader | null = null;
@@ -145,8 +145,10 @@ export class Catalog {
   }
 
   #release(chunk: Chunk, upTo: number): void {
-    if (chunk.endOffset <= upTo) this.#count(chunk.pack, -chunk.bytes);
-    else this.#touched.set(chunk.pack, true);
+    const isWhole = chunk.endOffset <= upTo;
+    if (isWhole) this.#count(chunk.pack, -chunk.bytes);
+    // The sizes do not show the waste if a restored topic shares other chunks of the pack.
+    if (!isWhole || chunk.bytes < this.#packs.get(chunk.pack)!.bytes) this.#touched.set(chunk.pack, true);
   }
 
   #count(pack: string, bytes: number): void {
@@ -197,7 +199,7 @@ export function overwrite(chunks: Chunk[], from: number, end: number, added: Chu
   const [first, next] = [indexAt(chunks, from), indexAt(chunks, end)];
   const kept = chunks[next];
   const isCut = kept !== undefined && kept.baseOffset < end;
-  if (isCut) chunks[next] = { ...kept, baseOffset: end };
+  if (isCut) chunks[next] = { ...kept, baseOffset: end, isCut: true };
   const removed = chunks.splice(first, next - first, ...added === null ? [] : [added]);
   return isCut ? [...removed, kept] : removed;
 }

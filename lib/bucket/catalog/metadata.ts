@@ -40,7 +40,7 @@ export function updateTopics(draft: Draft, image: MetadataImage): void {
   }
 }
 
-function metadataOf({ topicId, name, partitions, configs, restore }: TopicImage): TopicMetadata {
+export function metadataOf({ topicId, name, partitions, configs, restore, tiers }: TopicImage): TopicMetadata {
   const highest = (value: (partition: TopicImage["partitions"][number]) => number) =>
     partitions.reduce((max, partition) => Math.max(max, value(partition)), 0);
   return {
@@ -50,6 +50,7 @@ function metadataOf({ topicId, name, partitions, configs, restore }: TopicImage)
     replicationFactor: Math.max(restore?.replicationFactor ?? 0, highest((partition) => targetReplicas(partition).length)),
     leaderEpoch: highest(({ leaderEpoch }) => leaderEpoch),
     settings: settingsOf(configs),
+    ...tiers !== undefined && { isTiered: true },
   };
 }
 

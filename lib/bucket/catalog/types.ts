@@ -12,8 +12,22 @@ export interface PartitionKey {
 
 export const keyOf = ({ topicId, partition }: PartitionKey): string => `${topicId}/${partition}`;
 
+/** What tiered storage needs to find records in a chunk. Chunks from before version level 5 lack it. */
+export interface ChunkSummary {
+  /** The time of the first batch with records, and the latest time of all. Records without a timestamp count as new. -1 if there is none. */
+  readonly firstMs: number;
+  readonly newestMs: number;
+  /** The leader epochs in ascending order, each with its first offset. */
+  readonly epochs: readonly (readonly [epoch: number, offset: number])[];
+  readonly trailerBytes: number;
+  readonly trailerCrc: number;
+}
+
+export type IndexedChunk = Chunk & ChunkSummary;
+export const isIndexed = (chunk: Chunk): chunk is IndexedChunk => chunk.trailerBytes !== undefined;
+
 /** The batches of one partition in one pack. */
-export interface Chunk {
+export interface Chunk extends Partial<ChunkSummary> {
   readonly pack: string;
   readonly position: number;
   readonly bytes: number;
@@ -21,6 +35,8 @@ export interface Chunk {
   /** Batches that end before this offset are deleted or replaced, although the pack still has them. */
   readonly baseOffset: number;
   readonly endOffset: number;
+  /** Set if `bytes` includes batches outside these offsets. */
+  readonly isCut?: true;
   /** The values of the log: `cleanedTo` before the batches were read, and `purgeOffset` afterward. */
   readonly cleanedTo: number;
   readonly purgeOffset: number;
@@ -66,9 +82,12 @@ export interface TopicMetadata {
   /** The highest one of its partitions. */
   readonly leaderEpoch: number;
   readonly settings: Settings;
+  /** Set if the topic uses tiered storage. A restore then leaves its records in the bucket. */
+  readonly isTiered?: true;
 }
 
-export const hasRecords = ({ settings }: TopicMetadata): boolean => settings["bucket.enable"]?.trim().toLowerCase() !== "false";
+export const hasRecords = ({ settings, isTiered }: TopicMetadata): boolean =>
+  isTiered || settings["bucket.enable"]?.trim().toLowerCase() !== "false";
 
 export interface TopicCopy {
   readonly metadata: TopicMetadata;

@@ -74,6 +74,14 @@ export async function withLaterManifests(store: Store, loaded: Loaded): Promise<
   return loaded;
 }
 
+/** Brings a catalog up to date that another cluster writes. Reads all of it again only if the next manifest has expired or is damaged. */
+export async function reloadCatalog(store: Store, known: Loaded | null): Promise<Loaded> {
+  if (known === null || known.damaged !== null) return await loadCatalog(store);
+  const lastNumber = (await store.listManifests()).at(-1) ?? 0;
+  const loaded = await withLaterManifests(store, known);
+  return loaded.lastNumber < lastNumber ? await loadCatalog(store) : loaded;
+}
+
 async function applyManifest({ io }: Store, catalog: Catalog, manifest: Manifest): Promise<void> {
   await forEachChange(io, manifest, (change) => catalog.apply(change));
   catalog.seal(manifest.header);

@@ -32,6 +32,10 @@ export class ManifestLog {
     return this.#lastNumber;
   }
 
+  get isContinuous(): boolean {
+    return this.#isContinuous;
+  }
+
   /** Writes the next manifest, unless it would change nothing. @throws {StepFailed} @throws {IoFailed} @throws {DeadlineExceeded} */
   async write({ changes }: Draft): Promise<void> {
     if (!this.#isContinuous) await this.writeSnapshot();

@@ -48,6 +48,7 @@ export function* restoredBatches({ batches, trailer }: ChunkContent, target: Tar
   for (let at = 0, size; (size = wholeBatchAt(batches, at)) > 0; at += size) {
     const [header, isVisible] = [readBatchHeader(batches, at), aborted.isVisible(batches, at)];
     const end = header.baseOffset + header.lastOffsetDelta + 1;
+    if (header.baseOffset >= target.endOffset) break;
     if (header.baseOffset < offset || end <= target.baseOffset) continue;
     yield* gapTo(header.baseOffset);
     leaderEpoch = Math.max(leaderEpoch, header.partitionLeaderEpoch);

@@ -85,14 +85,16 @@ class Filler {
     const partition = this.#partitionOf(piece, piece.after);
     const { logEndOffset: logEnd } = partition;
     if (logEnd < endOffset) {
-      const target = { logEnd, leaderEpoch: Math.max(0, partition.epochAt(logEnd - 1)), baseOffset: chunk?.baseOffset ?? 0, endOffset };
+      // A log that only skips offsets must not claim that an earlier epoch ends after them.
+      const leaderEpoch = chunk === null && startOffset === endOffset ? partition.leaderEpoch : Math.max(0, partition.epochAt(logEnd - 1));
+      const target = { logEnd, leaderEpoch, baseOffset: chunk?.baseOffset ?? 0, endOffset };
       let batches = restoredBatches(content(), target);
       for (const limits of partition.topic === OFFSETS_TOPIC && chunk !== null ? this.#limits : []) {
         if (manifestOfPack(chunk!.pack) < limits.manifestNumber) batches = limits.limit(batches);
       }
       for (const records of appendsOf(batches)) await this.#append(piece, records);
     }
-    if (startOffset <= partition.logStartOffset) return;
+    if (startOffset <= partition.localStartOffset) return;
     await this.commit();
     if (this.#partitionOf(piece, endOffset).highWatermark < startOffset) {
       throw new StepFailed("Its replicas have not confirmed the records");
@@ -132,7 +134,7 @@ class Filler {
 
   #partitionOf({ topicId, partition: index }: FillPiece, logEndMin: number): Partition {
     const partition = this.#context.isClosed ? null : this.#context.services.partitions.byId(topicId, index);
-    if (partition?.isLeader && partition.settings.isFilling && partition.logEndOffset >= logEndMin) return partition;
+    if (partition?.isLeader && partition.isFilling && partition.logEndOffset >= logEndMin) return partition;
     throw new StepFailed(`Partition ${index} has another leader, or lacks earlier records`);
   }
 

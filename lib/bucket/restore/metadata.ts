@@ -15,7 +15,9 @@ const COMMAND_ITEMS = 1_000;
 /** Returns a topic that is filled from the bucket. It gets its missing replicas when the cluster has enough brokers. */
 export function restoredTopic({ services }: Context, metadata: TopicMetadata, source: NonNullable<TopicRestore["source"]>): NewTopic {
   const { brokers, leaving } = services.controller.image;
-  const { name, partitionCount, replicationFactor: wanted, leaderEpoch, settings } = metadata;
+  const { name, partitionCount, replicationFactor: wanted, leaderEpoch, isTiered } = metadata;
+  // This cluster may have another default.
+  const settings = isTiered ? { "remote.storage.enable": "true", ...metadata.settings } : metadata.settings;
   const replicationFactor = Math.max(1, Math.min(wanted, [...brokers.keys()].filter((id) => !leaving.has(id)).length));
   return {
     name,

@@ -16,7 +16,7 @@ export interface Filling {
 export const sourceEnd = (source: PartitionSource): number => endOf({ ...source, anchor: null, history: 0 });
 
 export const isFilled = ({ log, source }: Filling): boolean =>
-  log.highWatermark >= sourceEnd(source) && log.startOffset >= source.startOffset;
+  log.highWatermark >= sourceEnd(source) && log.localStartOffset >= source.startOffset;
 
 /** Each step has chunks of one pack, or none. */
 export function fillSteps(all: readonly Filling[]): readonly (readonly FillPiece[])[] {

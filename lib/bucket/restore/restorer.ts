@@ -3,7 +3,15 @@
  * the only state, so the next controller continues where this one has stopped.
  */
 import { OFFSETS_TOPIC, type Uuid } from "../../protocol/mod.ts";
-import { type BucketImage, movesForReplicationFactor, targetReplicas, type TopicImage } from "../../state/mod.ts";
+import {
+  type BucketImage,
+  isTiered,
+  movesForReplicationFactor,
+  targetReplicas,
+  type TopicImage,
+  VERSION_LEVELS,
+  versionLevel,
+} from "../../state/mod.ts";
 import { type Catalog, Draft, indexAt } from "../catalog/catalog.ts";
 import { sizeOf } from "../catalog/contents.ts";
 import { keyOf } from "../catalog/types.ts";
@@ -13,8 +21,11 @@ import { type LedLog, surveyLogs } from "../logs.ts";
 import { Loop } from "../loop.ts";
 import { withLaterManifests } from "../objects/load.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
+import { mayStay } from "../tiering/adoption.ts";
+import { tierChange, tierOf } from "../tiering/plan.ts";
+import type { Writer } from "../upload/writer.ts";
 import { restoreMetadata } from "./metadata.ts";
-import { fillSteps, isFilled } from "./plan.ts";
+import { fillSteps, isFilled, sourceEnd } from "./plan.ts";
 import { intactCatalog, type PartitionSource, sourceOf } from "./source.ts";
 import { allEnds, takeOver } from "./takeover.ts";
 
@@ -30,6 +41,8 @@ const NO_RECORDS: PartitionSource = { startOffset: 0, chunks: [] };
 
 interface Progress {
   source: readonly PartitionSource[] | null;
+  /** Whether the records stay in the bucket. */
+  isTiered?: boolean;
   bytesLeft: number | null;
   problem: string | null;
   /** Monotonic time. */
@@ -41,6 +54,7 @@ export class Restorer {
   /** Called if the restore of the whole cluster cannot continue. */
   onFailure: (error: BucketUnusable) => void = () => {};
   readonly #context: Context;
+  readonly #writer: Writer;
   readonly #progress = new Map<Uuid, Progress>();
   readonly #catalogs = new Map<number, Catalog>();
   /** Describes records that a restored topic lacks, until it is confirmed. Another controller has only the log lines. */
@@ -53,7 +67,8 @@ export class Restorer {
   #waitsForBrokersUntil: number | null = null;
   #loggedAt = -Infinity;
 
-  constructor(context: Context) {
+  constructor(context: Context, writer: Writer) {
+    this.#writer = writer;
     this.#context = context;
     this.loop = new Loop(context.services.io, () => this.#step());
   }
@@ -160,7 +175,14 @@ export class Restorer {
     if (!this.#progress.has(topicId)) this.#progress.set(topicId, { source: null, bytesLeft: null, problem: null });
     const [progress, source] = [this.#progress.get(topicId)!, restore!.source!];
     try {
-      return progress.source ??= await sourceOf(store, await this.#catalogAt(source.manifestNumber), source);
+      if (progress.source === null) {
+        const catalog = await this.#catalogAt(source.manifestNumber);
+        const mayBeTiered = versionLevel(controller.image) >= VERSION_LEVELS.tiering;
+        progress.isTiered = mayBeTiered && catalog.topics.get(source.topicId)?.metadata.isTiered === true;
+        progress.source = await sourceOf(store, catalog, source);
+      }
+      const isInCatalog = !progress.isTiered || source.topicId === topicId || this.#writer.adopt(topicId, progress.source);
+      return isInCatalog ? progress.source : null;
     } catch (error) {
       if (controller.image.bucket?.isRestoring) throw error;
       progress.problem = problemOf(io, error);
@@ -183,14 +205,14 @@ export class Restorer {
     const filled: Uuid[] = [];
     for (const [{ topicId, partitions }, all] of sources) {
       const led = partitions.flatMap(({ partition }) => logs.byKey.get(keyOf({ topicId, partition })) ?? []);
-      const left = led.map((log) => ({ log, source: all[log.partition] ?? NO_RECORDS })).filter((one) => !isFilled(one));
+      const left = (await this.#skipTiered(topicId, led, all)).filter((one) => !isFilled(one));
       const hasLeaders = led.length === partitions.length;
       const bytesLeft = left.reduce((sum, { log, source: { chunks } }) => sum + sizeOf(chunks.slice(indexAt(chunks, log.endOffset))), 0);
       Object.assign(this.#progress.get(topicId)!, {
         bytesLeft,
         problem: hasLeaders ? null : logs.problem ?? "A partition has no working leader",
       });
-      if (hasLeaders && left.length === 0) filled.push(topicId);
+      if (hasLeaders && left.length === 0 && this.#tieredLogs(topicId, led, all).every((log) => this.#isTiered(log))) filled.push(topicId);
       for (const one of left) open.push(one);
     }
     if (filled.length > 0) await controller.changeBucket({ kind: "finishRestoreStep", step: "filled", topicIds: filled }, this.#deadline);
@@ -210,6 +232,32 @@ export class Restorer {
       else Object.assign(progress, { problem, pausedUntil: io.clock.mono() + DAMAGED_MS });
     }
     for (const row of replies) valueOf(row);
+  }
+
+  #tieredLogs(topicId: Uuid, logs: readonly LedLog[], sources: readonly PartitionSource[]): readonly LedLog[] {
+    return this.#progress.get(topicId)!.isTiered ? logs.filter(({ partition }) => mayStay(sources[partition] ?? NO_RECORDS)) : [];
+  }
+
+  #isTiered(log: LedLog): boolean {
+    return isTiered(tierOf(this.#context.services.controller.image, log));
+  }
+
+  /** Returns what each log must get. A tiered one only skips the offsets of its copy, and gets its log start in the metadata. */
+  async #skipTiered(
+    topicId: Uuid,
+    logs: readonly LedLog[],
+    sources: readonly PartitionSource[],
+  ): Promise<readonly { readonly log: LedLog; readonly source: PartitionSource }[]> {
+    const sourceOfLog = ({ partition }: LedLog) => sources[partition] ?? NO_RECORDS;
+    const tiered = new Set(this.#tieredLogs(topicId, logs, sources));
+    const all = logs.map((log) => ({
+      log,
+      source: tiered.has(log) ? { startOffset: sourceEnd(sourceOfLog(log)), chunks: [] } : sourceOfLog(log),
+    }));
+    const due = all.filter((one) => tiered.has(one.log) && isFilled(one) && !this.#isTiered(one.log));
+    const changes = due.map(({ log }) => tierChange("check", log, sourceOfLog(log).startOffset));
+    if (changes.length > 0) await this.#context.services.controller.changeBucket({ kind: "changeTiers", changes }, this.#deadline);
+    return all;
   }
 
   /** Gives restored topics their former number of replicas, as far as the cluster has brokers. */

@@ -85,7 +85,7 @@ function cover(oldestFirst: readonly Chunk[], packs: ReadonlyMap<string, Pack>):
     while (ahead.length > 0 && ahead.at(-1)!.chunk.baseOffset <= offset) open.push(ahead.pop()!);
     const [best] = open.filter(({ chunk }) => chunk.endOffset > offset).sort((a, b) => a.rank - b.rank);
     if (best === undefined) continue;
-    chosen.push({ ...best.chunk, baseOffset: offset });
+    chosen.push(offset === best.chunk.baseOffset ? best.chunk : { ...best.chunk, baseOffset: offset, isCut: true });
     offset = best.chunk.endOffset;
   }
   return chosen;

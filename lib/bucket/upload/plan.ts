@@ -5,8 +5,11 @@
  */
 import { invariant } from "../../io/mod.ts";
 import { type Catalog, type Draft, fits, overwrite } from "../catalog/catalog.ts";
-import { type Chunk, endOf, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";
+import { type Chunk, endOf, isIndexed, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";
 import type { LogState, OffsetRange, UploadResult } from "../messages.ts";
+
+/** A merge can leave two small chunks, because it may fill the rest of one pack and begin another. */
+const STRANDED_MIN = 4;
 
 export interface MergeRules {
   /** Chunks from this size on are not merged. */
@@ -18,7 +21,7 @@ export interface MergeRules {
 /** Applies what a leader reports about its log: deleted, compacted and lost records. */
 export function followLog(draft: Draft, log: LogState): void {
   const { catalog } = draft;
-  if (log.highWatermark < endOf(catalog.copyOf(log)!)) restartCopy(draft, log);
+  if (log.highWatermark < endOf(catalog.copyOf(log)!)) restartCopy(draft, log, keptEndOf(log));
   moveStart(draft, log, log.startOffset);
   if (log.cleanedTo === 0) return;
   for (const { pack: name, baseOffset, cleanedTo } of catalog.copyOf(log)!.chunks) {
@@ -30,13 +33,33 @@ export function followLog(draft: Draft, log: LogState): void {
   }
 }
 
-/** The log has lost records. Older manifests keep them until an operator has confirmed the loss. */
-function restartCopy(draft: Draft, { topicId, partition }: PartitionKey): void {
+/** Returns the end of the records that only the bucket has, or 0. */
+export const keptEndOf = ({ startOffset, localStartOffset }: LogState): number => localStartOffset > startOffset ? localStartOffset : 0;
+
+/** The log has lost records. Older manifests keep them until an operator has confirmed the loss. The copy keeps those below `keptEnd`. */
+function restartCopy(draft: Draft, { topicId, partition }: PartitionKey, keptEnd: number): void {
   const { metadata, partitions } = draft.catalog.topics.get(topicId)!;
-  const { chunks, history } = partitions[partition]!;
+  const { chunks, history, startOffset } = partitions[partition]!;
+  const kept = chunks.filter(({ baseOffset }) => baseOffset < keptEnd);
   if (chunks.length > 0) draft.noteDeletion(metadata, "lost");
-  draft.add({ type: "reset", topicId, partition, startOffset: 0, history: history + 1 });
+  draft.add({ type: "reset", topicId, partition, startOffset: Math.min(startOffset, keptEnd), history: history + 1 });
+  for (const chunk of kept) {
+    addExisting(draft, { topicId, partition }, chunk.endOffset <= keptEnd ? chunk : { ...chunk, endOffset: keptEnd, isCut: true });
+  }
 }
+
+/** Appends a chunk whose pack is in the catalog already, and may be retired. */
+export function addExisting(draft: Draft, { topicId, partition }: PartitionKey, chunk: Chunk): void {
+  const { retiredIn, ...pack } = draft.catalog.packs.get(chunk.pack)!;
+  if (retiredIn !== undefined || chunk.isCut) {
+    draft.add({ type: "pack", pack: chunk.isCut ? { wastefulSinceMs: draft.nowMs, ...pack } : pack });
+  }
+  draft.add({ type: "chunk", topicId, partition, chunk });
+}
+
+/** Returns whether the chunk can stand in for the log: it has an index, and compaction has removed nothing more since its upload. */
+export const isFinal = (chunk: Chunk, { cleanedTo }: LogState): boolean =>
+  isIndexed(chunk) && (chunk.baseOffset >= cleanedTo || chunk.cleanedTo >= cleanedTo);
 
 function moveStart(draft: Draft, { topicId, partition }: PartitionKey, startOffset: number): void {
   const { metadata, partitions } = draft.catalog.topics.get(topicId)!;
@@ -62,8 +85,12 @@ export function oldRanges(
   isDue: ((pack: string) => boolean) | null,
   rules: MergeRules,
 ): readonly OffsetRange[] {
-  const mergedFrom = firstToMerge(chunks, rules);
-  const wanted = isDue === null ? chunks.slice(mergedFrom) : chunks.filter(({ pack }, at) => at >= mergedFrom || isDue(pack));
+  const smallChunkBytes = log.tiering?.chunkBytes ?? rules.smallChunkBytes;
+  const mergedFrom = firstToMerge(chunks, { ...rules, smallChunkBytes });
+  const stranded = log.tiering && strandedChunks(chunks, smallChunkBytes);
+  const isWanted = (chunk: Chunk, at: number) =>
+    at >= mergedFrom || isDue?.(chunk.pack) || stranded !== undefined && (stranded.has(chunk) || !isFinal(chunk, log));
+  const wanted = isDue === null && stranded === undefined ? chunks.slice(mergedFrom) : chunks.filter(isWanted);
   // Compaction may have removed records because of any later one. `cleanedTo` does not show that after a crash, or on a new replica.
   if (wanted.length === 0 || Math.max(log.stableOffset, log.cleanedTo) > chunks.at(-1)!.endOffset) return [];
   const purgedTo = chunks.reduce((max, { purgeOffset }) => Math.max(max, purgeOffset), log.purgeOffset);
@@ -94,6 +121,18 @@ function firstToMerge(chunks: readonly Chunk[], { smallChunkBytes, mergeCount }:
   return first;
 }
 
+/** Finds the runs of small chunks before a large one. A tiered topic may keep them for years. */
+function strandedChunks(chunks: readonly Chunk[], smallChunkBytes: number): ReadonlySet<Chunk> {
+  const stranded = new Set<Chunk>();
+  let first = 0;
+  for (const [at, { bytes }] of chunks.entries()) {
+    if (bytes < smallChunkBytes) continue;
+    if (at - first >= STRANDED_MIN) { for (const chunk of chunks.slice(first, at)) stranded.add(chunk); }
+    first = at + 1;
+  }
+  return stranded;
+}
+
 const rangeOf = ({ baseOffset, endOffset }: Chunk): OffsetRange => ({ from: baseOffset, end: endOffset });
 
 function joined(ranges: readonly OffsetRange[]): readonly OffsetRange[] {
@@ -120,10 +159,11 @@ function keepsDeletions(chunks: readonly Chunk[]): boolean {
  * Adds as many of the uploaded chunks as keep the copy correct. Their packs must be in the catalog.
  * @param mayLoseKeys lets chunks replace others although compaction has removed a record from them, and the copy lacks the newer record
  * of that key. A log that takes several rounds to upload cannot be copied otherwise.
+ * @param keptEnd see `keptEndOf`.
  */
-export function accept(draft: Draft, result: UploadResult, mayLoseKeys: boolean): void {
+export function accept(draft: Draft, result: UploadResult, mayLoseKeys: boolean, keptEnd = 0): void {
   const { topicId, partition } = result;
-  if (result.continuesCopy === false) return restartCopy(draft, result);
+  if (result.continuesCopy === false) return restartCopy(draft, result, keptEnd);
   moveStart(draft, result, result.startOffset);
   const copy = draft.catalog.copyOf(result)!;
   const uploaded = result.chunks.filter(({ chunk }) => chunk.endOffset > copy.startOffset);

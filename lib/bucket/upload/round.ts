@@ -5,14 +5,17 @@
  * application repeats work rather than skips it, and each record finds its schema.
  */
 import { cleanupDefaults } from "../../config/mod.ts";
-import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC, type Uuid } from "../../protocol/mod.ts";
+import { isTiered } from "../../state/mod.ts";
 import type { Draft } from "../catalog/catalog.ts";
 import { updateEntries, updateTopics } from "../catalog/metadata.ts";
 import { endOf, hasRecords, keyOf, type PartitionKey } from "../catalog/types.ts";
 import { type Context, FINISH_MS } from "../context.ts";
+import { LOST_ADVICE, StepFailed } from "../errors.ts";
 import { type LedLog, type Logs, surveyLogs } from "../logs.ts";
 import type { OffsetRange } from "../messages.ts";
-import { accept, duePacks, followLog, newRanges, oldRanges } from "./plan.ts";
+import { isUnchecked } from "../tiering/plan.ts";
+import { accept, duePacks, followLog, keptEndOf, newRanges, oldRanges } from "./plan.ts";
 
 /** The parts of the interval for open transactions, and for uploading offsets again. New records may take all of it. */
 const TRANSACTION_SHARE = 1 / 6;
@@ -41,6 +44,12 @@ export interface RoundOptions {
   readonly intervalMs: number;
   /** How long a wasteful pack stays in use. */
   readonly cleanupDelayMs: number;
+  /** Whether the catalog may lack changes, because manifests are damaged or missing. */
+  readonly mayLackChunks: boolean;
+  /** The topics whose lost records an operator has given up. */
+  readonly givenUp: ReadonlySet<Uuid>;
+  /** Gets the topics with records that neither the disks nor the bucket have. */
+  readonly lacking: Set<Uuid>;
 }
 
 interface Work {
@@ -53,6 +62,8 @@ export class Round {
   problem: string | null = null;
   /** Whether the next round should begin at once. */
   hasBacklog = false;
+  /** The logs of tiered topics. */
+  readonly tiered: LedLog[] = [];
   readonly #context: Context;
   readonly #draft: Draft;
   readonly #memory: RoundMemory;
@@ -67,7 +78,10 @@ export class Round {
     this.#options = options;
   }
 
-  /** Returns the start of the latest round before which the draft has everything, or null if that time has not advanced. */
+  /**
+   * Returns the start of the latest round before which the draft has everything, or null if that time has not advanced.
+   * @throws {StepFailed} if the bucket lacks records that have left the disks. The draft must not be written then.
+   */
   async run(): Promise<number | null> {
     const { intervalMs } = this.#options;
     const memory = this.#memory;
@@ -125,22 +139,45 @@ export class Round {
     const found = { offsets: [] as LedLog[], records: [] as LedLog[], isComplete: true };
     for (const { metadata } of draft.catalog.topics.values()) {
       const { name, topicId, partitionCount } = metadata;
+      if (image.topicById(topicId)?.restore?.source) continue;
       const logs = name === OFFSETS_TOPIC ? offsets : name === SCHEMAS_TOPIC ? schemas : records;
       const olderCount = topicsBefore.get(topicId)?.partitions.length ?? 0;
       for (let partition = 0; partition < partitionCount && hasRecords(metadata); partition++) {
         const log = logs.byKey.get(keyOf({ topicId, partition }));
         // A partition that was created during the survey belongs to the next round.
         if (log === undefined && partition >= olderCount) continue;
-        if (log === undefined) {
+        if (log?.tiering !== undefined) this.tiered.push(log);
+        if (log === undefined || isUnchecked(image, log)) {
           found.isComplete = false;
-          this.problem ??= logs.problem ?? `Cannot copy "${name}-${partition}": it has no working leader. "barnabas doctor" shows why`;
+          const why = log === undefined ? 'has no working leader. "barnabas doctor" shows why' : "must catch up with the bucket first";
+          this.problem ??= logs.problem ?? `Cannot copy "${name}-${partition}": it ${why}`;
           continue;
         }
         followLog(draft, log);
         (logs === offsets ? found.offsets : found.records).push(log);
       }
     }
+    this.#checkHistory(records);
     return found;
+  }
+
+  /** New manifests would take the place of missing ones, and the next sweep would delete their packs. @throws {StepFailed} */
+  #checkHistory(logs: Logs): void {
+    const { mayLackChunks, givenUp, lacking } = this.#options;
+    let problem: string | null = null;
+    for (const { topicId, name, tiers = [], restore } of this.#context.services.controller.image.topics.values()) {
+      for (const [partition, tier] of givenUp.has(topicId) || restore?.source ? [] : tiers) {
+        const [log, copy] = [logs.byKey.get(keyOf({ topicId, partition })), this.#draft.catalog.copyOf({ topicId, partition })];
+        const end = Math.max(copy === undefined ? 0 : endOf(copy), tier.startOffset);
+        const mayLack = log === undefined ? mayLackChunks : log.localStartOffset > end;
+        if (!isTiered(tier) || !mayLack) continue;
+        lacking.add(topicId);
+        problem ??= log === undefined
+          ? `may lack old records of "${name}-${partition}", which has no working leader`
+          : `lacks the offsets ${end} to ${log.localStartOffset - 1} of "${name}-${partition}", which have left the disks`;
+      }
+    }
+    if (problem !== null) throw new StepFailed(`Nothing is written to the bucket, because it ${problem}. ${LOST_ADVICE}`);
   }
 
   #copyOf(key: PartitionKey) {
@@ -150,10 +187,11 @@ export class Round {
   #isCopied(log: LedLog): boolean {
     const copy = this.#draft.catalog.copyOf(log);
     const neededEnd = Math.max(log.stableOffset, this.#cleanedTo.get(keyOf(log)) ?? 0);
-    return (copy === undefined ? 0 : endOf(copy)) >= neededEnd && this.#isCompared(log);
+    return (copy === undefined ? 0 : endOf(copy)) >= neededEnd && this.isCompared(log);
   }
 
-  #isCompared(log: LedLog): boolean {
+  /** Returns whether the log is known to continue its copy. */
+  isCompared(log: LedLog): boolean {
     return !this.#draft.catalog.copyOf(log)?.anchor || this.#memory.comparedIn.get(keyOf(log)) === log.leaderEpoch;
   }
 
@@ -170,15 +208,24 @@ export class Round {
     const due = duePacks(catalog, nowMs, this.#options.cleanupDelayMs);
     const isDue = due.size === 0 ? null : (pack: string) => due.has(pack);
     const all = logs.map((log) => ({ log, ranges: oldRanges(this.#copyOf(log), log, isDue, this.#context.limits) }));
-    return all.filter(({ ranges }) => ranges.length > 0);
+    // Records that expire at the same time share packs.
+    const retentionOf = ({ log }: Work) => log.tiering?.retentionMs ?? -2;
+    return all.filter(({ ranges }) => ranges.length > 0).sort((a, b) => retentionOf(a) - retentionOf(b));
   }
 
   async #upload(all: readonly Work[], budgetMs: number, areNew: boolean): Promise<void> {
-    const [draft, { manifestNumber }] = [this.#draft, this.#options];
-    const needed = all.filter(({ log, ranges }) => ranges.length > 0 || !this.#isCompared(log));
+    const [draft, { manifestNumber, givenUp, lacking }] = [this.#draft, this.#options];
+    const needed = all.filter(({ log, ranges }) => ranges.length > 0 || !this.isCompared(log));
     await Promise.all(Array.from(Map.groupBy(needed, ({ log }) => log.leader), async ([leader, work]) => {
       const jobs = work.map(({ log: { topicId, partition, leaderEpoch }, ranges }) => {
-        return { topicId, partition, leaderEpoch, ranges, anchor: this.#copyOf({ topicId, partition }).anchor };
+        return {
+          topicId,
+          partition,
+          leaderEpoch,
+          ranges,
+          anchor: this.#copyOf({ topicId, partition }).anchor,
+          skipsLost: givenUp.has(topicId),
+        };
       });
       const row = await this.#context.call(leader, "upload", { manifestNumber, jobs, budgetMs }, budgetMs + FINISH_MS);
       if (!row.ok) return void (this.problem ??= row.message);
@@ -189,7 +236,9 @@ export class Round {
       for (const [at, result] of results.entries()) {
         const { log, ranges } = work[at]!;
         const replaces = areNew && ranges.length > 0 && ranges[0]!.from < endOf(this.#copyOf(log));
-        accept(draft, { ...result, compactingTo: Math.max(result.compactingTo, replaces ? log.stableOffset : 0) }, areNew && hasBacklog);
+        const compactingTo = Math.max(result.compactingTo, replaces ? log.stableOffset : 0);
+        accept(draft, { ...result, compactingTo }, areNew && hasBacklog, keptEndOf(log));
+        if (result.hasLostRecords) lacking.add(log.topicId);
         if (areNew) this.#cleanedTo.set(keyOf(result), result.compactingTo);
         if (result.continuesCopy !== null) this.#memory.comparedIn.set(keyOf(result), jobs[at]!.leaderEpoch);
         const { name } = draft.catalog.topics.get(result.topicId)!.metadata;

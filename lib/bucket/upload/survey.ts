@@ -1,11 +1,12 @@
 /** Reports the state of the logs that this node leads. */
-import type { Services } from "../../broker/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import type { LogState, RequestOf } from "../messages.ts";
+import type { Context } from "../context.ts";
+import type { LogState, RequestOf, TieringRules } from "../messages.ts";
 
 const isReady = (partition: Partition): boolean => partition.isLeader && partition.isHighWatermarkCurrent && !partition.isDamaged;
 
-export async function survey({ io, partitions }: Services, { topicIds, waitMs }: RequestOf<"survey">): Promise<readonly LogState[]> {
+export async function survey(context: Context, { topicIds, waitMs }: RequestOf<"survey">): Promise<readonly LogState[]> {
+  const { io, partitions } = context.services;
   const wanted = topicIds && new Set(topicIds);
   const led = [...partitions.all()].filter((partition) => (wanted?.has(partition.topicId) ?? true) && isReady(partition));
   const awaited = new Map(led.map((partition) => [partition, partition.highWatermark]));
@@ -28,11 +29,27 @@ export async function survey({ io, partitions }: Services, { topicIds, waitMs }:
     partition: partition.partition,
     leaderEpoch: partition.leaderEpoch,
     startOffset: partition.logStartOffset,
+    localStartOffset: partition.localStartOffset,
     stableOffset: partition.lastStableOffset,
     highWatermark: partition.highWatermark,
     awaitedOffset: awaited.get(partition)!,
     endOffset: partition.logEndOffset,
     cleanedTo: partition.cleanedTo,
     purgeOffset: partition.purgeOffset,
+    ...partition.settings.log.localRetention !== undefined && { tiering: tieringRules(context, partition) },
   }));
+}
+
+function tieringRules({ limits, store }: Context, { settings: { log, tiering }, isDeleting }: Partition): TieringRules {
+  const limit = (value: number) => log.cleanupPolicy.delete && value >= 0 && value < Infinity ? value : -1;
+  const retentionMs = limit(log.retentionMs);
+  return {
+    isEnabled: tiering.isEnabled,
+    isDeleting,
+    isEnding: tiering.isEnding,
+    retentionMs,
+    retentionBytes: limit(log.retentionBytes),
+    delayMs: Math.min(log.segmentMs, retentionMs),
+    chunkBytes: limits.tieredChunkBytes * store.packShare,
+  };
 }

@@ -1,4 +1,7 @@
-/** Reads ranges of the logs that this node leads, and stores them in packs. The node keeps no state between two requests. */
+/**
+ * Reads ranges of the logs that this node leads, and stores them in packs. The node keeps no state between two requests. Records that have
+ * left the disk come from the bucket, as for any reader.
+ */
 import { nextTurn } from "../../io/mod.ts";
 import {
   baseOffsetOf,
@@ -11,11 +14,12 @@ import {
   wholeBatchAt,
 } from "../../protocol/mod.ts";
 import type { Partition, PartitionRead } from "../../replication/types.ts";
+import type { AbortedRange } from "../../storage/types.ts";
 import type { Anchor, Chunk, Pack } from "../catalog/types.ts";
-import { type Context, PACKS_IN_MEMORY } from "../context.ts";
-import { problemOf, StepFailed } from "../errors.ts";
+import { type Context, log, PACKS_IN_MEMORY } from "../context.ts";
+import { problemOf, RecordsLost, StepFailed } from "../errors.ts";
 import type { OffsetRange, RequestOf, Uploaded, UploadJob, UploadResult } from "../messages.ts";
-import { type ChunkTrailer, encodeTrailer } from "../objects/chunk.ts";
+import { encodeTrailer } from "../objects/chunk.ts";
 import { packName } from "../objects/store.ts";
 
 const READ_BYTES = 1024 * 1024;
@@ -82,11 +86,12 @@ export async function upload(context: Context, { manifestNumber, jobs, budgetMs 
     buffers.push(pack.buffer);
   };
   let next = 0;
-  while (next < queue.length && problem === null && !context.isClosed && (next === 0 || io.clock.mono() < endsAt)) {
+  const hasWork = () => next < queue.length && !context.isClosed && (next === 0 || io.clock.mono() < endsAt);
+  while (hasWork() && problem === null) {
     const name = packName(manifestNumber, io.random("bucket").bytes(NAME_BYTES).toHex());
     const buffer = buffers.pop() ?? new Uint8Array(packBytes + Math.min(packBytes, 2 * READ_BYTES));
     const pack = new OpenPack(name, Math.ceil(packBytes * store.packShare), buffer);
-    while (next < queue.length && pack.length < pack.fullBytes) {
+    while (hasWork() && pack.length < pack.fullBytes) {
       const task = queue[next++]!;
       await addChunks(context, task, pack);
       if (task.ranges.length > 0) queue.push(task);
@@ -113,6 +118,7 @@ async function addChunks(context: Context, task: Task, pack: OpenPack): Promise<
     }
   } catch (error) {
     result.problem = problemOf(context.services.io, error);
+    if (error instanceof RecordsLost) result.hasLostRecords = true;
     ranges.length = 0;
     pack.length = kept;
   }
@@ -136,10 +142,12 @@ async function withBatches<T>(context: Context, job: UploadJob, fetchOffset: num
   }
 }
 
+const localStartOf = ({ logStartOffset, localStartOffset }: Partition): number => Math.max(logStartOffset, localStartOffset);
+
 /** Leader epochs are not enough: a single node that returns with an old copy of its disk uses them again. */
 async function continuesCopy(context: Context, job: UploadJob): Promise<boolean> {
   const { anchor } = job;
-  if (anchor === null || offsetOfAnchor(anchor) < ledPartition(context, job).logStartOffset) return true;
+  if (anchor === null || offsetOfAnchor(anchor) < localStartOf(ledPartition(context, job))) return true;
   return await withBatches(context, job, offsetOfAnchor(anchor), 1, ({ records: { chunks: [found] } }) => {
     if (found === undefined || baseOffsetOf(found) > offsetOfAnchor(anchor)) return true;
     const { recordCount, partitionLeaderEpoch } = readBatchHeader(found);
@@ -157,12 +165,11 @@ async function addChunk(context: Context, task: Task, pack: OpenPack): Promise<v
   if (logStartOffset > from) result.startOffset = logStartOffset;
   const [baseOffset, position] = [Math.max(from, logStartOffset), pack.length];
   if (baseOffset >= end) return;
-  const aborted = new Map<number, ChunkTrailer["aborted"][number]>();
+  const aborted = new Map<number, AbortedRange>();
   let [offset, lastBatchAt] = [baseOffset, -1];
   while (offset < end && pack.length < pack.fullBytes) {
     await withBatches(context, job, offset, Math.min(READ_BYTES, pack.fullBytes), ({ records, abortedTransactions, lastStableOffset }) => {
       if (lastStableOffset < end) throw new StepFailed("its leader does not know the outcome of a transaction yet");
-      for (const { producerId, firstOffset } of abortedTransactions!) aborted.set(firstOffset, { producerId, firstOffset });
       const before = offset;
       for (const bytes of records.chunks) {
         let at = 0;
@@ -173,15 +180,24 @@ async function addChunk(context: Context, task: Task, pack: OpenPack): Promise<v
       }
       // Compaction has removed the rest of the range.
       if (offset === before) offset = end;
+      // An unclean election or a restore can lose a marker after the copy. The producer's next transaction must not count as aborted.
+      for (const { producerId, firstOffset, lastOffset } of abortedTransactions!) {
+        if (firstOffset < offset) aborted.set(firstOffset, { producerId, firstOffset, lastOffset: Math.min(lastOffset, offset - 1) });
+      }
+    }).catch((error: unknown) => {
+      if (!job.skipsLost || !(error instanceof RecordsLost)) throw error;
+      log("error", "Giving up lost records", { topic: partition.topic, partition: job.partition, offset, nextOffset: error.nextOffset });
+      offset = Math.min(end, error.nextOffset);
     });
   }
   const anchor = lastBatchAt < 0 ? null : anchorAt(pack.buffer, lastBatchAt);
-  pack.add(
-    encodeTrailer({ topicId: job.topicId, partition: job.partition, batchBytes: pack.length - position, aborted: [...aborted.values()] }),
-  );
+  const content = { topicId: job.topicId, partition: job.partition, aborted: [...aborted.values()] };
+  const { services: { io }, limits: { blockBytes } } = context;
+  const { trailer, summary } = encodeTrailer(pack.buffer.subarray(position, pack.length), content, blockBytes, io.clock.wall());
+  pack.add(trailer);
   const [crc, { purgeOffset }] = [crc32c(pack.buffer, position, pack.length), partition];
   const chunk = { pack: pack.name, position, bytes: pack.length - position, crc, baseOffset, endOffset: offset, cleanedTo, purgeOffset };
-  pack.chunks.push({ task, chunk, anchor });
+  pack.chunks.push({ task, chunk: { ...chunk, ...summary }, anchor });
   result.compactingTo = partition.compactingTo;
   if (offset < end) ranges.unshift({ from: offset, end });
 }

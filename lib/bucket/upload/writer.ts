@@ -7,10 +7,13 @@ import { problemOf, StepFailed } from "../errors.ts";
 import { Loop } from "../loop.ts";
 import type { Report } from "../messages.ts";
 import type { Damage } from "../objects/inspect.ts";
-import { loadCatalog, type Loaded } from "../objects/load.ts";
+import { loadCatalog, type Loaded, reloadCatalog } from "../objects/load.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
 import { takeOver } from "../restore/takeover.ts";
+import type { PartitionSource } from "../restore/source.ts";
+import { Tiers } from "../tiering/tiers.ts";
+import { adopt } from "../tiering/adoption.ts";
 import { Round, RoundMemory } from "./round.ts";
 import { findUnused } from "./sweep.ts";
 
@@ -23,6 +26,9 @@ const CLEANUP_SHARE = 1 / 16;
 const SWEEP_PACKS = 10_000;
 /** The first pause after a round that has left something out. It doubles up to the interval. */
 const RETRY_MS = 1_000;
+
+/** A confirmation outlasts a few failed rounds, but must not apply to a later loss. */
+const GIVE_UP_ROUNDS = 5;
 
 export const newOwnerId = ({ services: { io } }: Context): Uuid => uuidFromBytes(io.random("bucket").bytes(16));
 
@@ -53,17 +59,49 @@ export class Writer {
   #hasDamagedManifests = false;
   /** The topics whose loss an operator has confirmed, each with the manifest before that loss. */
   readonly #confirmed = new Map<Uuid, number>();
+  readonly #tiers: Tiers;
+  #loaded: Loaded | null = null;
+  /** The tiered topics of which the latest round has missed records. */
+  #lacking: ReadonlySet<Uuid> = new Set();
+  /** The topics whose lost records an operator has given up, each with the number of rounds for which that still applies. */
+  readonly #givenUp = new Map<Uuid, number>();
+  /** The restored topics that get their chunks with the next manifest. */
+  readonly #adoptions = new Map<Uuid, readonly PartitionSource[]>();
+  #writtenTopics: ReadonlySet<Uuid> = new Set();
 
   constructor(context: Context, onReport: (report: Report) => void) {
     this.#context = context;
     this.#onReport = onReport;
     this.#id = newOwnerId(context);
+    this.#tiers = new Tiers(context, (pack) => this.repair({ packs: [pack], hasManifests: false }));
     this.loop = new Loop(context.services.io, () => this.#step());
   }
 
   /** Null while it is not loaded. During a round, it has changes after the manifest `lastNumber`. */
   get manifests(): Pick<ManifestLog, "catalog" | "lastNumber"> | null {
     return this.#session?.manifests ?? null;
+  }
+
+  /** The catalog for readers. It outlasts a failure, and may then have chunks that no manifest has. Their packs stay until it is replaced. */
+  get catalog(): Catalog | null {
+    return isController(this.#context) ? this.#loaded?.catalog ?? null : null;
+  }
+
+  get lacking(): ReadonlySet<Uuid> {
+    return this.#lacking;
+  }
+
+  /** Lets the next rounds leave gaps for the records of a tiered topic that neither the disks nor the bucket have. */
+  giveUp(topicId: Uuid): void {
+    this.#givenUp.set(topicId, GIVE_UP_ROUNDS);
+  }
+
+  /** Gives a restored topic the chunks of another one, without a download. Returns whether a manifest has them. */
+  adopt(topicId: Uuid, sources: readonly PartitionSource[]): boolean {
+    if (this.#writtenTopics.has(topicId)) return true;
+    if (!this.#adoptions.has(topicId)) void this.loop.wake();
+    this.#adoptions.set(topicId, sources);
+    return false;
   }
 
   /** Uploads damaged objects again, beginning with the next round. */
@@ -89,7 +127,8 @@ export class Writer {
     const { bucket } = controller.image;
     const mayWrite = isController(this.#context) && !bucket?.isRestoring && !(bucket?.isReadOnly && bucket.url === store.url);
     if (!mayWrite || this.#session?.term !== controller.quorum().term) this.#session = null;
-    if (!mayWrite) return Infinity;
+    if (!isController(this.#context)) this.#loaded = null;
+    if (!mayWrite) return isController(this.#context) && !bucket?.isRestoring && this.#tiers.areInUse ? await this.#follow() : Infinity;
     const startedAt = io.clock.mono();
     let outcome: { readonly problem: string | null; readonly hasBacklog: boolean } = { problem: this.#fencedProblem, hasBacklog: false };
     try {
@@ -99,6 +138,7 @@ export class Writer {
       outcome = { problem: problemOf(io, error), hasBacklog: false };
     }
     if (this.#context.isClosed) return Infinity;
+    if (this.#session === null && this.#tiers.areInUse) await this.#follow();
     this.#report(outcome.problem ?? this.#session?.sweepProblem ?? null);
     this.#failures = outcome.problem === null ? 0 : this.#failures + 1;
     if (outcome.hasBacklog) return 0;
@@ -106,12 +146,27 @@ export class Writer {
     return this.#failures === 0 ? regularMs : Math.min(regularMs, RETRY_MS * 2 ** (this.#failures - 1));
   }
 
+  /** Serves the tiered topics while this cluster does not write to the bucket. Returns the time until the next attempt. */
+  async #follow(): Promise<number> {
+    const { services: { io, controller }, store } = this.#context;
+    const hasOtherWriter = controller.image.bucket?.isReadOnly || this.#fencedProblem !== null;
+    try {
+      if (hasOtherWriter) this.#loaded = await reloadCatalog(store, this.#loaded);
+      const isComplete = hasOtherWriter && this.#loaded?.damaged === null && this.#loaded.lastNumber > 0;
+      if (await this.#tiers.withoutRound(isComplete ? this.#loaded!.catalog : null) === null) return this.#intervalMs;
+    } catch (error) {
+      const problem = problemOf(io, error);
+      if (hasOtherWriter && !this.#context.isClosed) log("warn", "Cannot read the latest state of the tiered topics", { problem });
+    }
+    return Math.min(this.#intervalMs, STEP_MS);
+  }
+
   async #open(): Promise<Session> {
     const { services: { io, controller }, store } = this.#context;
     const { term } = controller.quorum();
     const tooOld = refusalBelowLevel(controller.image, VERSION_LEVELS.bucket, "use the bucket");
     if (tooOld !== null) throw new StepFailed(tooOld.message);
-    const loaded = await loadCatalog(store);
+    const loaded = this.#loaded = await loadCatalog(store);
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
     const expected = controller.image.bucket;
     const isKnown = expected?.url === store.url;
@@ -162,7 +217,9 @@ export class Writer {
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
     const draft = new Draft(catalog, io.clock.wall());
     const [damaged, confirmed] = [[...this.#damagedPacks], [...this.#confirmed]];
+    const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
     markDamaged(draft, damaged);
+    for (const [topicId, sources] of this.#adoptions) adopt(draft, controller.image.topicById(topicId), sources);
     for (const { kind, metadata: { topicId }, manifestNumber } of catalog.deletions) {
       if (kind === "lost" && this.#confirmed.get(topicId) === manifestNumber) draft.add({ type: "lossConfirmed", topicId });
     }
@@ -171,15 +228,27 @@ export class Writer {
       startedAt,
       intervalMs: this.#intervalMs,
       cleanupDelayMs: this.#cleanupDelayMs,
+      mayLackChunks: !manifests.isContinuous,
+      givenUp,
+      lacking,
     };
     const round = new Round(this.#context, draft, session.memory, options);
-    const completeAt = await round.run();
+    const completeAt = await round.run().finally(() => this.#lacking = lacking);
     if (this.#expire(draft)) session.sweepsAt = startedAt;
     if (this.#context.isClosed) throw new StepFailed("The node has stopped");
     await manifests.write(draft);
     this.#completeAt = completeAt ?? this.#completeAt;
     for (const name of damaged) this.#damagedPacks.delete(name);
     for (const [topicId] of confirmed) this.#confirmed.delete(topicId);
+    for (const topicId of round.hasBacklog ? [] : givenUp) {
+      const left = round.problem === null ? 0 : this.#givenUp.get(topicId)! - 1;
+      if (left === 0) this.#givenUp.delete(topicId);
+      else this.#givenUp.set(topicId, left);
+    }
+    this.#writtenTopics = new Set(catalog.topics.keys());
+    this.#adoptions.clear();
+    const tierProblem = await this.#tiers.afterRound(catalog, round.tiered, (log) => round.isCompared(log));
+    round.problem = tierProblem ?? round.problem;
 
     if (io.clock.mono() >= session.sweepsAt) await this.#sweep(session);
     if (this.#isSnapshotDue(catalog)) {
@@ -227,7 +296,7 @@ export class Writer {
   }
 
   #report(problem: string | null): void {
-    const catalog = this.#session?.manifests.catalog;
+    const catalog = this.#session?.manifests.catalog ?? (this.#lacking.size > 0 ? this.#loaded?.catalog : undefined);
     const isLeft = (name: string) => catalog!.packs.get(name)!.isDamaged && catalog!.packs.get(name)!.retiredIn === undefined;
     this.#onReport({
       isFenced: this.#fencedProblem !== null,
@@ -235,7 +304,10 @@ export class Writer {
       problem,
       counts: catalog === undefined ? null : {
         damagedObjectCount: [...catalog.packs.keys()].filter(isLeft).length,
-        lostTopicCount: catalog.deletions.filter(({ kind }) => kind === "lost").length,
+        lostTopicCount: new Set([
+          ...this.#lacking,
+          ...catalog.deletions.flatMap(({ kind, metadata }) => kind === "lost" ? [metadata.topicId] : []),
+        ]).size,
       },
     });
   }

@@ -30,11 +30,11 @@ export class FollowerLags {
     return [...this.#ends].filter(([, ends]) => ends.size > 0).map(([node, ends]) => {
       let records = 0;
       let bytes = 0;
-      for (const [{ logStartOffset, logEndOffset, sizeBytes }, end] of ends) {
-        const missing = logEndOffset - Math.max(end, logStartOffset);
+      for (const [{ localStartOffset, logEndOffset, sizeBytes }, end] of ends) {
+        const missing = logEndOffset - Math.max(end, localStartOffset);
         if (missing <= 0) continue;
         records += missing;
-        bytes += Math.round(sizeBytes * missing / (logEndOffset - logStartOffset));
+        bytes += Math.round(sizeBytes * missing / (logEndOffset - localStartOffset));
       }
       return { node, records, bytes };
     });

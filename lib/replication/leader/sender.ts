@@ -294,7 +294,7 @@ export class FollowerSender {
     followed.throttle.sent(read.byteLength);
     if (read.byteLength === 0 && !hasNews(partition, progress, this.id)) return null;
     const item = itemOf(partition, progress, read);
-    progress.sent(endOf(read, progress.next), partition.highWatermark, partition.logStartOffset);
+    progress.sent(endOf(read, progress.next), partition.highWatermark, partition.localStartOffset);
     return { item, read };
   }
 
@@ -338,7 +338,7 @@ export class FollowerSender {
       followed.isReading = false;
       this.#diskReads--;
       this.#allowRead();
-      if (error instanceof OffsetOutOfRange) progress.rewind(partition.logStartOffset);
+      if (error instanceof OffsetOutOfRange) progress.rewind(partition.localStartOffset);
       // Storage logs damage once, however often it is read.
       else if (!(error instanceof CorruptLog || error instanceof RecordsUnavailable)) {
         log("warn", "Cannot read records for a follower", { topic: partition.topic, follower: this.id, cause: String(error) });
@@ -366,11 +366,11 @@ export class FollowerSender {
   #received(followed: Followed, rewinds: number, logStart: number, result: CopyResult): void {
     const { partition, progress } = followed;
     if (this.#followed.get(partition) !== followed) return;
-    if (!progress.received(rewinds, result, partition.logStartOffset, (epoch) => partition.epochEnd(epoch).endOffset, logStart)) return;
+    if (!progress.received(rewinds, result, partition.localStartOffset, (epoch) => partition.epochEnd(epoch).endOffset, logStart)) return;
     if (result.result === "copied") {
       this.#slowCheck.progressed(partition);
       this.#events.progressed(partition, this.id, progress);
-      if (progress.next < partition.logEndOffset || progress.sentLogStart < partition.logStartOffset) return this.#add(followed);
+      if (progress.next < partition.logEndOffset || progress.sentLogStart < partition.localStartOffset) return this.#add(followed);
       // The next records will contain the new high watermark. If none follow soon, it is sent alone.
       return this.committed();
     }
@@ -396,7 +396,7 @@ export class FollowerSender {
     for (const followed of this.#followed.values()) {
       const { progress, partition } = followed;
       this.#dropDiskRead(followed);
-      progress.lost(partition.logStartOffset);
+      progress.lost(partition.localStartOffset);
       this.#events.lost(partition, this.id);
       this.#ready.add(followed);
     }
@@ -406,7 +406,7 @@ export class FollowerSender {
 
 /** Returns the item that carries `read`, the records from `progress.next` on. */
 function itemOf(partition: LocalPartition, progress: FollowerProgress, read: LogRead): ReplicateItem {
-  const { leaderEpoch, highWatermark, logStartOffset } = partition;
+  const { leaderEpoch, highWatermark, localStartOffset: logStartOffset } = partition;
   const { next } = progress;
   return {
     topicId: partition.topicId,
@@ -425,8 +425,8 @@ function itemOf(partition: LocalPartition, progress: FollowerProgress, read: Log
 
 /** Returns whether to send a request for this partition although there are no new records. */
 function hasNews(partition: LocalPartition, progress: FollowerProgress, follower: NodeId): boolean {
-  const { highWatermark, logStartOffset, logEndOffset, image } = partition;
-  if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < logStartOffset;
+  const { highWatermark, localStartOffset, logEndOffset, image } = partition;
+  if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < localStartOffset;
   // The logs of a new topic are all empty. Thousands of topics may be created at once, so compare them only after the first append.
   // A move ends only after the followers that it removes have answered.
   return logEndOffset > 0 || !image.isr.includes(follower) || image.removing !== undefined;

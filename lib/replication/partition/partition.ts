@@ -12,7 +12,7 @@ import {
   leaderEpochOf,
   validateProduceBatch,
 } from "../../protocol/records/mod.ts";
-import { isMoving, type PartitionImage } from "../../state/mod.ts";
+import { isMoving, type PartitionImage, type PartitionTier } from "../../state/mod.ts";
 import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../../storage/types.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { Deletions, deletionTarget } from "./deletions.ts";
@@ -20,13 +20,24 @@ import { appendRefusal, MARKER_ERRORS } from "../errors.ts";
 import { FirstBatches } from "./first_batches.ts";
 import { FollowerLog } from "../follower/follower_log.ts";
 import type { CopyResult, LeaderRecords, LogEnd } from "../messages.ts";
-import { readableEnd, readRecords } from "./partition_reads.ts";
+import { readableEnd } from "./partition_reads.ts";
 import { type PartitionInput, PartitionState } from "./partition_state.ts";
 import { accepted, checkProducerBatch, refused } from "./producer_batch.ts";
 import { ReadableBytes } from "./readable_bytes.ts";
+import { AT_ONCE, TieredLog } from "./tiered_log.ts";
 import { TombstoneRetention } from "./tombstone_retention.ts";
 import { TransactionJoins } from "./transaction_joins.ts";
-import type { AcknowledgementWaiter, AppendOptions, AppendResult, Partition, PartitionRead, Reader, ReadRequest } from "../types.ts";
+import type {
+  AcknowledgementWaiter,
+  AppendOptions,
+  AppendResult,
+  Partition,
+  PartitionRead,
+  Reader,
+  ReadRequest,
+  RemoteLogs,
+  UploadedLog,
+} from "../types.ts";
 import { Watchers } from "./watchers.ts";
 
 /** The callbacks through which partitions report changes, so that their records are copied to other nodes. */
@@ -61,6 +72,7 @@ export class LocalPartition implements Partition {
   readonly #state: PartitionState;
   readonly #followerLog: FollowerLog;
   readonly #tombstones: TombstoneRetention;
+  readonly #tiered: TieredLog;
   readonly #listener: ReplicationListener | null;
   #image: PartitionImage;
   /** Metadata update that arrived during a log truncation. Applied afterward, so that a replica never becomes leader mid-truncation. */
@@ -82,12 +94,15 @@ export class LocalPartition implements Partition {
   readonly #readableBytes: ReadableBytes;
   #settings: TopicConfig;
   #appendedBytes = 0;
+  /** Number of calls of `advanceLogStart` that wait for the disk. */
+  #deletingCount = 0;
   #isClosed = false;
   /** Time until which this follower expects fetches of consumers. 0 if it does not. */
   #consumersUntil = 0;
   /** Whether a callback for the next sync is registered with the log. */
   #awaitsSync = false;
   readonly #durable = (error: Error | null) => this.#synced(error);
+  readonly #notify = () => this.#watchers.notify();
 
   /** @param listener null on a single node. @param firstLedEpoch first leader epoch in which this node may lead the partition. */
   constructor(
@@ -99,10 +114,12 @@ export class LocalPartition implements Partition {
     settings: TopicConfig,
     listener: ReplicationListener | null = null,
     firstLedEpoch = 0,
+    remoteLogs: () => RemoteLogs | null = () => null,
   ) {
     this.#io = io;
     this.firstBatches = new FirstBatches(io.clock);
     this.#log = log;
+    this.#tiered = new TieredLog(this, log, remoteLogs);
     this.topicId = log.topicId;
     this.topic = topic;
     this.partition = log.partition;
@@ -136,7 +153,7 @@ export class LocalPartition implements Partition {
     return this.isReplicated || this.#listener !== null;
   }
   get isReadableFollower(): boolean {
-    return this.#state.hasLeadersRecords && !this.#isClosed && !this.#settings.isFilling &&
+    return this.#state.hasLeadersRecords && !this.#isClosed && !this.isFilling &&
       this.#followerLog.isReadable(this.highWatermark);
   }
   get servesConsumers(): boolean {
@@ -173,7 +190,19 @@ export class LocalPartition implements Partition {
     return Math.min(this.highWatermark, this.#log.firstUnstableOffset);
   }
   get logStartOffset(): number {
+    return this.#tiered.startOffset;
+  }
+  get localStartOffset(): number {
     return this.#log.logStartOffset;
+  }
+  get isDeleting(): boolean {
+    return this.#deletingCount > 0;
+  }
+  get uploadedEnd(): number {
+    return this.#tiered.uploadedEnd;
+  }
+  get isFilling(): boolean {
+    return this.#settings.isFilling === true || this.#tiered.isUnchecked(this.#image.uncleanEpoch);
   }
   get logEndOffset(): number {
     return this.#log.logEndOffset;
@@ -194,6 +223,9 @@ export class LocalPartition implements Partition {
   }
   get sizeBytes(): number {
     return this.#log.sizeBytes;
+  }
+  get totalBytes(): number {
+    return this.#tiered.totalBytes;
   }
   /** Size of the records that this node has appended as the leader since its start. */
   get appendedBytes(): number {
@@ -253,13 +285,13 @@ export class LocalPartition implements Partition {
     const refusal = this.#state.refusalOf(-1);
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     const epoch = Math.min(this.leaderEpoch, Math.max(leaderEpochOf(records), this.#log.latestEpoch));
-    invariant(this.#settings.isFilling === true, "restored records come before all others");
+    invariant(this.isFilling, "restored records come before all others");
     invariant(baseOffsetOf(records) === this.logEndOffset, "restored records keep their offsets");
     return this.#write(records, unpooled, this.#io.clock.wall(), false, -1, epoch);
   }
 
   #refusalOf(acks: -1 | 0 | 1): ReturnType<PartitionState["refusalOf"]> {
-    return this.#settings.isFilling ? FILLING : this.#state.refusalOf(acks);
+    return this.isFilling ? FILLING : this.#state.refusalOf(acks);
   }
 
   isInTransaction(producerId: number, producerEpoch: number): boolean {
@@ -313,7 +345,15 @@ export class LocalPartition implements Partition {
 
   async read(request: ReadRequest, deadline: Deadline): Promise<PartitionRead> {
     if (this.isDamaged) this.#listener?.updated(this);
-    return await readRecords(this.#log, this, request, deadline);
+    return await this.#tiered.read(request, deadline);
+  }
+
+  prepareRead(offset: number): boolean {
+    return this.#tiered.prepare(offset, this.#notify);
+  }
+
+  uploaded(copy: UploadedLog): void {
+    this.#tiered.uploaded(copy);
   }
 
   availableBytes(offset: number, reader: Reader): number {
@@ -338,7 +378,7 @@ export class LocalPartition implements Partition {
   }
 
   checkEpoch(currentLeaderEpoch: number, allowsFollower = false): KafkaErrorName | null {
-    if (this.#settings.isFilling) return FILLING.error;
+    if (this.isFilling) return FILLING.error;
     const refused = this.#state.checkEpoch(currentLeaderEpoch);
     if (allowsFollower && refused === "NOT_LEADER_OR_FOLLOWER" && this.servesConsumers) return null;
     if (refused !== null || !this.isDamaged) return refused;
@@ -358,26 +398,43 @@ export class LocalPartition implements Partition {
     return offset >= this.#log.logEndOffset ? this.leaderEpoch : this.#log.epochAt(offset);
   }
 
-  findTimestamp(timestamp: Int64, deadline: Deadline): Promise<TimestampOffset | null> {
-    return this.#log.findTimestamp(timestamp, this.highWatermark, deadline);
+  findEpochEnd(leaderEpoch: number, deadline: Deadline): Promise<EpochEnd> {
+    return this.#tiered.epochEnd(leaderEpoch, deadline);
   }
 
-  maxTimestamp(deadline: Deadline): Promise<TimestampOffset | null> {
-    return this.#log.maxTimestamp(this.highWatermark, deadline);
+  findEpochAt(offset: number, deadline: Deadline): Promise<number> {
+    return this.#tiered.epochAt(offset, deadline);
+  }
+
+  findTimestamp(timestamp: Int64, deadline: Deadline, inTurn = AT_ONCE): Promise<TimestampOffset | null> {
+    return this.#tiered.search(timestamp, deadline, inTurn);
+  }
+
+  maxTimestamp(deadline: Deadline, inTurn = AT_ONCE): Promise<TimestampOffset | null> {
+    return this.#tiered.search(null, deadline, inTurn);
+  }
+
+  deletionTarget(offset: number): number {
+    return deletionTarget(this, this.#settings.log, offset);
   }
 
   async deleteRecords(offset: number, deadline: Deadline): Promise<number> {
-    return await this.advanceLogStart(deletionTarget(this, this.#settings.log, offset), deadline);
+    return await this.advanceLogStart(this.deletionTarget(offset), deadline);
   }
 
   async advanceLogStart(target: number, deadline: Deadline): Promise<number> {
     if (target > this.#log.logStartOffset) {
-      await this.#log.advanceLogStart(target, deadline);
+      this.#deletingCount++;
+      try {
+        await this.#log.advanceLogStart(target, deadline);
+      } finally {
+        this.#deletingCount--;
+      }
       this.#watchers.notify();
       this.#listener?.appended(this);
     }
     await this.#deletions.complete(target, deadline);
-    return this.#log.logStartOffset;
+    return this.logStartOffset;
   }
 
   producers(): readonly ActiveProducer[] {
@@ -501,6 +558,7 @@ export class LocalPartition implements Partition {
     if (this.#followerLog.isChanging) return void (this.#nextImage = state);
     if (state.leaderEpoch > this.leaderEpoch) {
       this.#epochStart = this.#log.logEndOffset;
+      this.#tiered.forgetUploads();
       this.#deletions.restart(this.#log.logStartOffset);
       // This node may have written records as a follower before. If it leads now, they count for the high watermark, too.
       this.#state.step({ kind: "durable", end: this.#log.durableEndOffset });
@@ -516,8 +574,10 @@ export class LocalPartition implements Partition {
     this.#listener?.updated(this);
   }
 
-  configure(settings: TopicConfig): void {
+  configure(settings: TopicConfig, tier?: PartitionTier): void {
     this.#settings = settings;
+    this.#tiered.configure(tier);
+    if (tier !== undefined) this.#watchers.notify();
     this.#tombstones.configure(settings.log);
     this.#step({ kind: "minInsyncReplicas", count: settings.minInsyncReplicas });
     if (isMoving(this.#image)) this.#listener?.updated(this); // The move may have waited for a lower `min.insync.replicas`.
@@ -581,7 +641,7 @@ export class LocalPartition implements Partition {
     const { highWatermark } = this.#state;
     this.#log.advanceHighWatermark(highWatermark);
     const { lastStableOffset } = this;
-    invariant(this.isDamaged || this.logStartOffset <= lastStableOffset, "the last stable offset is not below the log start");
+    invariant(this.isDamaged || this.localStartOffset <= lastStableOffset, "the last stable offset is not below the log start");
     this.#readableBytes.advanceTo(highWatermark, lastStableOffset);
     if (this.isLeader) this.#listener?.committed(this);
     this.#replicated.advanceTo(highWatermark);

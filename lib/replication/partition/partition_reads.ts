@@ -3,7 +3,7 @@ import type { Deadline } from "../../io/deadline.ts";
 import { unpooled } from "../../io/mod.ts";
 import { forEachBatch, lastOffsetOf } from "../../protocol/records/mod.ts";
 import { OffsetOutOfRange } from "../../storage/mod.ts";
-import type { AbortedTransaction, LogRead, PartitionLog } from "../../storage/types.ts";
+import type { AbortedRange, LogRead, PartitionLog } from "../../storage/types.ts";
 import type { Partition, PartitionRead, Reader, ReadRequest } from "../types.ts";
 
 const NOTHING: LogRead = { chunks: [], byteLength: 0, bufferRef: unpooled };
@@ -45,7 +45,7 @@ export async function readRecords(
   }
 }
 
-async function abortedAmong({ chunks }: LogRead, fetchOffset: number, log: PartitionLog): Promise<readonly AbortedTransaction[]> {
+async function abortedAmong({ chunks }: LogRead, fetchOffset: number, log: PartitionLog): Promise<readonly AbortedRange[]> {
   const last = chunks.at(-1);
   if (last === undefined) return NO_ABORTED;
   let end = fetchOffset;

@@ -1,6 +1,6 @@
 /** Converts the random settings of a run, which are all numbers, to settings of the storage and of topics. */
 import { INT64_MAX } from "../../protocol/mod.ts";
-import type { TopicConfig } from "../../config/mod.ts";
+import { NO_TIERING, type TopicConfig } from "../../config/mod.ts";
 import { DEFAULT_LOG_SETTINGS, DEFAULT_STORAGE_SETTINGS, type LogSettings, type StorageSettings } from "../../storage/mod.ts";
 
 export type Knobs = Readonly<Record<string, number>>;
@@ -26,6 +26,7 @@ export function topicConfig(knobs: Knobs): TopicConfig {
   return {
     log,
     minInsyncReplicas: 1,
+    tiering: NO_TIERING,
     throttledLeaders: new Set(),
     throttledFollowers: new Set(),
     batch: {

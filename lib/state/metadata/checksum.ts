@@ -2,6 +2,7 @@
 import { keyOf } from "../access/state.ts";
 import type { AccessRecord } from "../access/types.ts";
 import { bucketParts, restoreParts } from "./decide_restores.ts";
+import { sortedTiers } from "./decide_tiers.ts";
 import type { BrokerImage, ConfigResourceType, NodeImage, TopicImage } from "./image.ts";
 import { byKey } from "./records.ts";
 import type { MetadataState } from "./state.ts";
@@ -35,12 +36,13 @@ type Parts = readonly (string | number | boolean | null | undefined | Parts)[];
 
 const configParts = (configs: ReadonlyMap<string, string>): Parts => configs.size === 0 ? [] : [...configs].sort(byKey);
 
-const topicParts = ({ name, topicId, internal, partitions, configs, restore }: TopicImage): Parts => [
+const topicParts = ({ name, topicId, internal, partitions, configs, restore, tiers }: TopicImage): Parts => [
   name,
   topicId,
   internal,
   configParts(configs),
   ...restore === undefined ? [] : restoreParts(restore),
+  ...sortedTiers({ tiers }).map(([partition, { startOffset, checkedEpoch }]) => [partition, startOffset, checkedEpoch]),
   // Omits `uncleanEpoch` and `neverInSync`. A node with an older version does not have these fields, and a different checksum would stop it.
   ...partitions.map(({ partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, adding, removing }) =>
     [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, ...adding || removing ? [adding, removing] : []] as const

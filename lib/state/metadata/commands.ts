@@ -31,7 +31,19 @@ export interface TopicToCreate {
 
 export type BucketCommand =
   | { readonly kind: "changeBucket"; readonly expected: BucketImage | null; readonly next: BucketImage }
-  | { readonly kind: "finishRestoreStep"; readonly step: "filled" | "confirmed" | "replicated"; readonly topicIds: readonly Uuid[] };
+  | { readonly kind: "finishRestoreStep"; readonly step: "filled" | "confirmed" | "replicated"; readonly topicIds: readonly Uuid[] }
+  | { readonly kind: "changeTiers"; readonly changes: readonly TierChange[] };
+
+export interface TierChange {
+  readonly topicId: Uuid;
+  readonly partition: number;
+  /** The change is ignored if the partition has another leader epoch. */
+  readonly leaderEpoch: number;
+  /** `delete` raises the log start. `check` also sets `PartitionTier.checkedEpoch`. After `end`, the log start is that of the replicas. */
+  readonly action: "delete" | "check" | "end";
+  /** `end` changes nothing if records from this offset on are deleted. They would become visible again. */
+  readonly startOffset: number;
+}
 
 export type TopicKey =
   /**
@@ -214,6 +226,7 @@ export interface MetadataReplies {
   changeVoter: readonly [Row<null>];
   changeBucket: null;
   finishRestoreStep: null;
+  changeTiers: null;
   checkState: null;
   reportState: null;
 }

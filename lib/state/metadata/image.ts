@@ -74,6 +74,19 @@ export interface TopicImage {
   readonly configs: ReadonlyMap<string, string>;
   /** Present until all steps of a restore from the bucket are finished. */
   readonly restore?: TopicRestore;
+  /** The partitions that use tiered storage, by their number. Absent if there are none. */
+  readonly tiers?: ReadonlyMap<number, PartitionTier>;
+}
+
+/** The state of a partition whose oldest records may be only in the bucket (decision 87). */
+export interface PartitionTier {
+  /** The log start that clients see. The logs of the replicas may begin later. */
+  readonly startOffset: number;
+  /**
+   * A leader epoch in which the log continued the copy in the bucket. After a later unclean election, clients wait until it does so again.
+   * -1 until the bucket has caught up with the log for the first time. Until then, the replicas have all records.
+   */
+  readonly checkedEpoch: number;
 }
 
 /** The unfinished steps of the restore of a topic (decision 85). */

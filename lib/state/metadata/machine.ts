@@ -6,6 +6,7 @@ import { changeAccess } from "./decide_access.ts";
 import { fenceBrokers, onlyCopies, registerBroker, unfenceBroker } from "./nodes/decide_brokers.ts";
 import { changeConfigs } from "./decide_configs.ts";
 import { changeBucket, finishRestoreStep } from "./decide_restores.ts";
+import { changeTiers } from "./decide_tiers.ts";
 import { changeInSync, electLeaders } from "./partitions/decide_leaders.ts";
 import { createNodeList, joinNode, removeNode, updateNode } from "./nodes/decide_nodes.ts";
 import { reassignPartitions } from "./partitions/decide_moves.ts";
@@ -93,6 +94,8 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return changeBucket(state, command);
       case "finishRestoreStep":
         return finishRestoreStep(state, command);
+      case "changeTiers":
+        return changeTiers(state, command.changes);
       case "checkState":
         return { records: [{ type: "stateCheckRequested" }], reply: null };
       case "reportState":

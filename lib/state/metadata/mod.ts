@@ -2,6 +2,7 @@
 export * from "./commands.ts";
 export { decodeCommand, decodeReply, encodeCommand, encodeReply } from "./command_codec.ts";
 
+export { hasTieredPartitions, isTiered } from "./decide_tiers.ts";
 export { topicToDelete } from "./decide_topics.ts";
 export { deltaBetween } from "./delta.ts";
 export { refusalOfRemoval } from "./nodes/decide_leaving.ts";

@@ -30,6 +30,7 @@ import type {
   EndpointImage,
   NodeImage,
   PartitionImage,
+  PartitionTier,
   TopicImage,
   TopicRestore,
 } from "./image.ts";
@@ -51,6 +52,8 @@ export type MetadataRecord =
   | { readonly type: "topicCreated"; readonly topic: TopicImage }
   | { readonly type: "topicPinned"; readonly topicId: Uuid; readonly isPinned: boolean }
   | { readonly type: "topicRestoreChanged"; readonly topicId: Uuid; readonly restore: TopicRestore }
+  /** Null ends the tiering of a partition. */
+  | { readonly type: "tiersChanged"; readonly topicId: Uuid; readonly tiers: readonly (readonly [number, PartitionTier | null])[] }
   | { readonly type: "bucketChanged"; readonly bucket: BucketImage }
   | { readonly type: "topicDeleted"; readonly topicId: Uuid }
   | { readonly type: "partitionsAdded"; readonly topicId: Uuid; readonly partitions: readonly PartitionImage[] }
@@ -198,6 +201,19 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
     schema.topicRestoreChanged,
     ({ topicId, restore }) => ({ topicId, ...restore, source: restore.source === null ? [] : [restore.source] }),
     ({ topicId, source: [source = null], ...rest }) => ({ type: "topicRestoreChanged", topicId, restore: { source, ...rest } }),
+  ),
+  tiersChanged: codec<"tiersChanged", Infer<typeof schema.tiersChanged>, Draft<typeof schema.tiersChanged>>(
+    27,
+    schema.tiersChanged,
+    ({ topicId, tiers }) => ({
+      topicId,
+      tiers: tiers.map(([partition, tier]) => ({ partition, ...tier ?? { startOffset: -1, checkedEpoch: -1 } })),
+    }),
+    ({ topicId, tiers }) => ({
+      type: "tiersChanged",
+      topicId,
+      tiers: tiers.map(({ partition, ...tier }) => [partition, tier.startOffset === -1 ? null : tier]),
+    }),
   ),
   configsChanged: codec<"configsChanged", Infer<typeof schema.configsChanged>, Draft<typeof schema.configsChanged>>(
     6,

@@ -142,6 +142,13 @@ export const bucketChanged = message({
   fields: { url: string, ownerId: uuid, isReadOnly: bool, isRestoring: bool, restoredManifest: int64 },
 });
 
+/** A `startOffset` of -1 ends the tiering of a partition. */
+export const tiersChanged = message({
+  name: "TiersChanged",
+  ...stored,
+  fields: { topicId: uuid, tiers: array({ partition: int32, startOffset: int64, checkedEpoch: int32 }) },
+});
+
 /** `source` has one item, or is empty. */
 export const topicRestoreChanged = message({
   name: "TopicRestoreChanged",

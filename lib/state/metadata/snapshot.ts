@@ -2,6 +2,7 @@
  * Encodes the whole metadata as a list of records in a fixed order. Equal states have equal bytes, so that nodes can compare a hash of
  * their snapshots.
  */
+import { sortedTiers } from "./decide_tiers.ts";
 import { nodeId, producerId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { ConfigResourceType } from "./image.ts";
 import { byKey, decodeRecords, encodeRecords, type MetadataRecord } from "./records.ts";
@@ -38,6 +39,7 @@ function* records(state: MetadataState): Iterable<MetadataRecord> {
   for (const [, topic] of [...state.topics].sort(byKey)) {
     yield { type: "topicCreated", topic };
     if (topic.restore !== undefined) yield { type: "topicRestoreChanged", topicId: topic.topicId, restore: topic.restore };
+    if (topic.tiers !== undefined) yield { type: "tiersChanged", topicId: topic.topicId, tiers: sortedTiers(topic) };
   }
   if (state.bucket !== null) yield { type: "bucketChanged", bucket: state.bucket };
   for (const topicId of [...state.pinned].sort()) yield { type: "topicPinned", topicId, isPinned: true };

@@ -154,6 +154,8 @@ export class MetadataState implements MetadataImage {
         return;
       case "topicRestoreChanged":
         return this.#changeRestore(record.topicId, record.restore);
+      case "tiersChanged":
+        return this.#changeTiers(record);
       case "bucketChanged":
         this.#bucket = record.bucket;
         return;
@@ -261,6 +263,18 @@ export class MetadataState implements MetadataImage {
     const { restore: _, ...topic } = found;
     const isFinished = restore.source === null && !restore.isUnconfirmed && restore.replicationFactor === 0;
     this.#change(isFinished ? topic : { ...topic, restore });
+  }
+
+  #changeTiers({ topicId, tiers: changes }: Extract<MetadataRecord, { readonly type: "tiersChanged" }>): void {
+    const found = this.topicById(topicId);
+    if (found === null) return;
+    const { tiers: before, ...topic } = found;
+    const tiers = new Map(before);
+    for (const [partition, tier] of changes) {
+      if (tier === null) tiers.delete(partition);
+      else tiers.set(partition, tier);
+    }
+    this.#change(tiers.size === 0 ? topic : { ...topic, tiers });
   }
 
   #removeNode(id: NodeId, brokerEpoch: number): void {

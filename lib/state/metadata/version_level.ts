@@ -17,6 +17,8 @@ export const VERSION_LEVELS = {
   queues: 3,
   /** The bucket: its records in the metadata, and its requests between nodes. */
   bucket: 4,
+  /** Tiered storage: the start offsets in the metadata, and chunks with an index. */
+  tiering: 5,
 } as const;
 
 /** What each level permits, starting with level 1. Never change the row of a released level: add a level instead. */
@@ -25,6 +27,7 @@ const LEVELS = [
   { lastRecordId: 24, peerVersion: 6 },
   { lastRecordId: 24, peerVersion: 7 },
   { lastRecordId: 26, peerVersion: 8 },
+  { lastRecordId: 27, peerVersion: 9 },
 ] as const;
 
 /** The highest level that this version supports. */

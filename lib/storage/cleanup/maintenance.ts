@@ -6,6 +6,7 @@ import { type Io, type Timer } from "../../io/mod.ts";
 import { compact, planCompaction } from "./compaction.ts";
 import { CorruptLog } from "../errors.ts";
 import type { StoredLog } from "../log/partition_log.ts";
+import { evictableBytes, planEviction } from "./eviction.ts";
 import { retentionStart } from "./retention.ts";
 import type { StorageSettings } from "../settings.ts";
 
@@ -16,6 +17,8 @@ const JUMP_MS = 60_000;
  * This limits the data lost to a wrong clock before an operator corrects it.
  */
 const CAREFUL_RUNS = 12;
+/** Number of evictions that share a group commit. */
+const EVICTIONS_AT_ONCE = 64;
 /** Kafka accepts a pause of 0, which would keep an idle broker busy. */
 const COMPACTION_PAUSE_MS_MIN = 100;
 
@@ -37,6 +40,11 @@ export class Maintenance {
   #subscription: { cancel(): void } | null = null;
   #retaining: Promise<void> | null = null;
   #compacting: Promise<void> | null = null;
+  #evicting: Promise<void> | null = null;
+  /** Whether the running eviction must be repeated. */
+  #isEvictionDue = false;
+  /** The space that the disk lacked at its latest check, until an eviction has used the value. */
+  #missingBytes = 0;
   #stopped = false;
   #wallMs: number;
   #monoMs: number;
@@ -97,6 +105,47 @@ export class Maintenance {
   async idle(): Promise<void> {
     await this.#retaining;
     await this.#compacting;
+    await this.#evicting;
+  }
+
+  /** Returns the size of the records that can make room, now or after their upload. */
+  get evictableBytes(): number {
+    return evictableBytes(this.#tieredLogs());
+  }
+
+  /** Deletes the records of tiered logs that may leave the disk. @param missingBytes the space that the disk should get back. */
+  evict(missingBytes = this.#missingBytes): Promise<void> {
+    [this.#isEvictionDue, this.#missingBytes] = [true, missingBytes];
+    return this.#evicting ??= this.#evictAll().catch(this.#dependencies.failed);
+  }
+
+  async #evictAll(): Promise<void> {
+    try {
+      // The check of the directories must not see a segment disappear.
+      await this.#dependencies.inspected();
+      while (this.#isEvictionDue && !this.#stopped) {
+        const starts = planEviction(this.#tieredLogs(), this.#dependencies.io.clock.wall(), this.#missingBytes);
+        const due = [...starts].filter(([log, start]) => start > log.logStartOffset || log.hasSegmentsBelowStart);
+        [this.#isEvictionDue, this.#missingBytes] = [false, 0];
+        while (due.length > 0 && !this.#stopped) {
+          this.#dependencies.io.coveragePoint("storage.eviction");
+          await Promise.all(due.splice(0, EVICTIONS_AT_ONCE).map(([log, start]) => log.unlessClosed(() => this.#evictFrom(log, start))));
+        }
+      }
+    } finally {
+      this.#evicting = null;
+    }
+  }
+
+  /** The log may have been truncated or got another leader since the plan. */
+  #evictFrom(log: StoredLog, start: number): Promise<void> {
+    const { startOffset, uploadedEnd } = log.tier;
+    return this.#advanceStart(log, Math.min(start, log.highWatermark, Math.max(startOffset, uploadedEnd)));
+  }
+
+  #tieredLogs(): readonly StoredLog[] {
+    const isUsable = (log: StoredLog) => log.settings.localRetention !== undefined && !log.isClosed && log.offlineReason === null;
+    return [...this.#dependencies.logs()].filter(isUsable);
   }
 
   async run(): Promise<void> {
@@ -127,6 +176,7 @@ export class Maintenance {
       await log.unlessClosed(() => this.#retain(log, nowMs, careful));
     }
     if (careful) this.#carefulRuns--;
+    if (this.#tieredLogs().length > 0) await this.evict();
   }
 
   async #compact(): Promise<void> {
@@ -152,6 +202,10 @@ export class Maintenance {
     const start = retentionStart(log, nowMs, careful ? 1 : Infinity);
     if (start <= log.logStartOffset && !log.hasSegmentsBelowStart) return;
     this.#dependencies.io.coveragePoint(start > log.logStartOffset ? "storage.retention" : "storage.rolled_below_start");
+    await this.#advanceStart(log, start);
+  }
+
+  async #advanceStart(log: StoredLog, start: number): Promise<void> {
     try {
       await log.advanceLogStart(start, this.#dependencies.io.deadlines.in("retention", 30_000));
     } catch (error) {

@@ -27,7 +27,7 @@ const startWithout = (log: StoredLog, segmentCount: number): number =>
 
 function expiredSegmentCount(log: StoredLog, nowMs: number, countMax: number, highWatermark: number): number {
   const { retentionBytes, retentionMs, cleanupPolicy } = log.settings;
-  if (!cleanupPolicy.delete) return 0;
+  if (!cleanupPolicy.delete || log.settings.localRetention !== undefined) return 0;
   const { segments } = log;
   let excess = retentionBytes < 0 ? 0 : log.sizeBytes - retentionBytes;
   for (const [index, segment] of segments.entries()) {

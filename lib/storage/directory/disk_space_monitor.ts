@@ -22,6 +22,12 @@ function defaultMinFreeBytes(totalBytes: number): number {
   return Math.min(1024 * MIB, Math.max(totalBytes / 20, Math.min(64 * MIB, totalBytes / 4)));
 }
 
+/** Returns the usable space below which tiered logs give up uploaded records: a tenth of the disk, or up to a third of a small one. */
+const lowBytesOf = (totalBytes: number): number => Math.max(totalBytes / 10, Math.min(1024 * MIB, totalBytes / 3));
+
+/** `missingBytes` is the space that the disk should get back, or 0 if it has enough. */
+export type SpaceListener = (space: { readonly usableBytes: number; readonly missingBytes: number }) => void;
+
 type Settings = Pick<StorageSettings, "minFreeBytes" | "spaceCheckMs">;
 
 export class DiskSpaceMonitor {
@@ -29,6 +35,7 @@ export class DiskSpaceMonitor {
   readonly #directory: string;
   readonly #settings: Settings;
   readonly #changed: () => void;
+  readonly #checked: SpaceListener;
   #full = false;
   /** Bytes written since the last check. */
   #uncheckedBytes = 0;
@@ -37,11 +44,12 @@ export class DiskSpaceMonitor {
   #timer: Timer | null = null;
   #stopped = false;
 
-  constructor(io: Io, directory: string, settings: Settings, changed: () => void) {
+  constructor(io: Io, directory: string, settings: Settings, changed: () => void, checked: SpaceListener) {
     this.#io = io;
     this.#directory = directory;
     this.#settings = settings;
     this.#changed = changed;
+    this.#checked = checked;
   }
 
   get isFull(): boolean {
@@ -73,6 +81,9 @@ export class DiskSpaceMonitor {
       // Records may take twice their size: once in the WAL, and once in a segment.
       this.#stepBytes = Math.max(STEP_BYTES_MIN, Math.min(STEP_BYTES_MAX, usableBytes / 2));
       this.#set(usableBytes < 0);
+      const lowBytes = lowBytesOf(totalBytes);
+      // A quarter more, so that segments leave in bulk.
+      this.#checked({ usableBytes, missingBytes: usableBytes < lowBytes ? 1.25 * lowBytes - usableBytes : 0 });
     } catch {
       // The free space could not be read, so keep the current state until the next check.
       this.#io.coveragePoint("storage.space.unknown");

@@ -102,6 +102,7 @@ export class StoredLog implements PartitionLog, Participant {
   /** Sequence number of the last WAL frame included in the restored state, or -1. Recovery replays only later frames for this log. */
   recoveredTo = -1;
   compactingTo = 0;
+  readonly tier = { startOffset: 0, uploadedEnd: 0 };
   groupCommit: GroupCommit | null = null;
   groupCommitSlot = 0;
   readonly #dependencies: LogDependencies;
@@ -229,6 +230,16 @@ export class StoredLog implements PartitionLog, Participant {
   }
   get hasUnwritten(): boolean {
     return this.#state.tail.hasDurable;
+  }
+
+  bytesFrom(offset: number): number {
+    const { segments, end: logEnd } = this.#state;
+    let bytes = 0;
+    for (let at = segments.length - 1, end = logEnd; at >= 0 && end > offset; end = segments[at--]!.base) {
+      const { base, size } = segments[at]!;
+      bytes += base >= offset ? size : Math.round(size * (end - offset) / (end - base));
+    }
+    return bytes;
   }
 
   checkSequence(batch: Uint8Array, isNewEpoch?: boolean): SequenceCheck {

@@ -1,0 +1,101 @@
+/** Decides when the tiering of a partition begins and ends, which records have expired, and which may leave the disks. Pure. */
+import { forEachBatch, lastOffsetOf } from "../../protocol/mod.ts";
+import type { UploadedLog } from "../../replication/types.ts";
+import { isTiered, type MetadataImage, type PartitionTier, type TierChange } from "../../state/mod.ts";
+import { type Catalog, indexAt } from "../catalog/catalog.ts";
+import { type Chunk, endOf, type IndexedChunk, isIndexed, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";
+import type { ChunkQuery, LogState, TieringRules } from "../messages.ts";
+import { timeOfBatch } from "../objects/chunk.ts";
+import { isFinal } from "../upload/plan.ts";
+
+/** Number of chunks in one answer to a reader. */
+const LOCATED_MAX = 64;
+
+export const tierOf = (image: MetadataImage, { topicId, partition }: PartitionKey): PartitionTier | undefined =>
+  image.topicById(topicId)?.tiers?.get(partition);
+
+export function tierChange(action: TierChange["action"], { topicId, partition, leaderEpoch }: LogState, startOffset: number): TierChange {
+  return { topicId, partition, leaderEpoch, action, startOffset };
+}
+
+/** Returns whether the bucket may be ahead of the log, because of an unclean election. Clients cannot use the partition meanwhile. */
+export function isUnchecked(image: MetadataImage, key: PartitionKey): boolean {
+  const tier = tierOf(image, key);
+  return isTiered(tier) && tier!.checkedEpoch < image.topicById(key.topicId)!.partitions[key.partition]!.uncleanEpoch;
+}
+
+/** Until the copy has caught up, the retention of a follower may have deleted records that the bucket lacks. */
+export const mayBegin = (copy: PartitionCopy, log: LogState): boolean =>
+  log.tiering!.isEnabled && !log.tiering!.isDeleting && endOf(copy) >= log.stableOffset &&
+  copy.chunks.every((chunk) => isFinal(chunk, log));
+
+/** A cut chunk counts as empty, because another one may have a part of its records (KAFKA-20732). */
+const recordBytes = ({ bytes, trailerBytes = 0, isCut }: Chunk): number => isCut ? 0 : bytes - trailerBytes;
+
+export interface Expiry {
+  readonly startOffset: number;
+  /** The first remaining chunk, if it has had expired records for too long. */
+  readonly partlyExpired: Chunk | null;
+}
+
+/** Counts only the bytes in the bucket, so a partition keeps at least `retentionBytes`. */
+export function expiryOf(
+  { chunks, startOffset }: PartitionCopy,
+  { retentionMs, retentionBytes, delayMs }: TieringRules,
+  nowMs: number,
+): Expiry {
+  const oldestMs = retentionMs < 0 ? -Infinity : nowMs - retentionMs;
+  let excess = retentionBytes < 0 ? -1 : chunks.reduce((sum, chunk) => sum + recordBytes(chunk), -retentionBytes);
+  for (const chunk of chunks) {
+    const { firstMs = Infinity, newestMs = Infinity, isCut } = chunk;
+    excess -= recordBytes(chunk);
+    if (excess < 0 && newestMs >= oldestMs) return { startOffset, partlyExpired: !isCut && firstMs < oldestMs - delayMs ? chunk : null };
+    startOffset = chunk.endOffset;
+  }
+  return { startOffset, partlyExpired: null };
+}
+
+/** Returns the end of the first batches of a chunk that have only records from before `oldestMs`. */
+export function expiredEnd({ baseOffset, endOffset }: Chunk, batches: Uint8Array, oldestMs: number): number {
+  let [end, hasEnded] = [baseOffset, false];
+  forEachBatch(batches, (at) => {
+    hasEnded ||= timeOfBatch(batches, at, Infinity) >= oldestMs;
+    if (!hasEnded) end = Math.max(end, lastOffsetOf(batches, at) + 1);
+  });
+  return Math.min(end, endOffset);
+}
+
+/** The records of a damaged pack stay on the disks until they are uploaded again. */
+export function uploadedLog({ packs }: Catalog, copy: PartitionCopy, log: LogState): UploadedLog {
+  const local = copy.chunks.slice(indexAt(copy.chunks, log.localStartOffset));
+  const unsafe = local.find((chunk) => packs.get(chunk.pack)!.isDamaged || !isFinal(chunk, log));
+  const covered = unsafe === undefined ? copy.chunks : copy.chunks.slice(0, copy.chunks.indexOf(unsafe));
+  const bytes = covered.reduce((sum, { bytes, trailerBytes = 0 }) => sum + bytes - trailerBytes, 0);
+  return { leaderEpoch: log.leaderEpoch, endOffset: unsafe?.baseOffset ?? endOf(copy), bytes };
+}
+
+export function locate(copy: PartitionCopy | undefined, { from, end, sinceMs, isLargest }: ChunkQuery): readonly IndexedChunk[] {
+  const chunks = copy?.chunks ?? [];
+  const found: IndexedChunk[] = [];
+  for (let at = indexAt(chunks, from); at < chunks.length && (isLargest || found.length < LOCATED_MAX); at++) {
+    const chunk = chunks[at]!;
+    if (chunk.baseOffset >= end) break;
+    if (isIndexed(chunk) && chunk.newestMs >= sinceMs) found.push(chunk);
+  }
+  if (!isLargest) return found;
+  // The latest time of the other chunks may be that of a record outside the range.
+  const isWhole = (chunk: Chunk) => !chunk.isCut && chunk.baseOffset >= from && chunk.endOffset <= end;
+  const whole = found.filter(isWhole);
+  const latest = whole.reduce((best, chunk) => chunk.newestMs > best!.newestMs ? chunk : best, whole[0]);
+  return found.filter((chunk) => chunk === latest || !isWhole(chunk));
+}
+
+export function epochsOf(copy: PartitionCopy | undefined): IndexedChunk["epochs"] {
+  const all: (readonly [number, number])[] = [];
+  for (const { epochs = [], baseOffset, endOffset } of copy?.chunks ?? []) {
+    for (const [epoch, offset] of epochs) {
+      if (epoch > (all.at(-1)?.[0] ?? -1) && offset < endOffset) all.push([epoch, Math.max(offset, baseOffset)]);
+    }
+  }
+  return all;
+}

@@ -1,0 +1,191 @@
+/**
+ * The controller's work for tiered topics (decision 87). After each manifest, it begins and ends the tiering of partitions, applies their
+ * retention, lets logs catch up after an unclean election, and tells the replicas which records may leave their disks.
+ */
+import type { NodeId } from "../../protocol/mod.ts";
+import { isTiered, type TierChange } from "../../state/mod.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import { type Chunk, endOf, keyOf } from "../catalog/types.ts";
+import { activeBrokers, type Context, FINISH_MS, log, PACKS_IN_MEMORY, STEP_MS } from "../context.ts";
+import { problemOf } from "../errors.ts";
+import { type LedLog, surveyLogs } from "../logs.ts";
+import type { RequestOf } from "../messages.ts";
+import { decodeChunk } from "../objects/chunk.ts";
+import { readingAhead } from "../objects/store.ts";
+import { expiredEnd, expiryOf, isUnchecked, mayBegin, tierChange, tierOf, uploadedLog } from "./plan.ts";
+
+/** Number of changes in one command. */
+const CHANGES_MAX = 2_000;
+/** Time in each round for the search of expired records within chunks. */
+const SEARCH_MS = 2_000;
+/** Retention pauses when the wall clock jumps, so that an operator can correct it (HAZARDS C1). */
+const CLOCK_JUMP_MS = 60_000;
+const CLOCK_PAUSE_MS = 3_600_000;
+
+export class Tiers {
+  readonly #context: Context;
+  readonly #onDamage: (pack: string) => void;
+  /** The wall clock minus the monotonic clock. */
+  #clockOffsetMs: number;
+  /** Monotonic time. */
+  #expiresFrom = -Infinity;
+
+  constructor(context: Context, onDamage: (pack: string) => void) {
+    const { clock } = context.services.io;
+    this.#context = context;
+    this.#onDamage = onDamage;
+    this.#clockOffsetMs = clock.wall() - clock.mono();
+  }
+
+  get #image() {
+    return this.#context.services.controller.image;
+  }
+
+  get areInUse(): boolean {
+    return this.#image.topics.values().some(({ tiers }) => tiers !== undefined);
+  }
+
+  /** Call this while the bucket has all changes of the catalog. Returns a problem, or null. */
+  async afterRound(catalog: Catalog, logs: readonly LedLog[], isCompared: (log: LedLog) => boolean): Promise<string | null> {
+    const nowMs = this.#retentionTime();
+    const changes: TierChange[] = [];
+    const partly: (readonly [LedLog, Chunk])[] = [];
+    const unchecked: (readonly [LedLog, number])[] = [];
+    const ready: LedLog[] = [];
+    for (const log of logs) {
+      const [tier, copy] = [tierOf(this.#image, log), catalog.copyOf(log)!];
+      if (isUnchecked(this.#image, log)) unchecked.push([log, Math.max(endOf(copy), tier!.startOffset)]);
+      else if (this.#ends(log)) changes.push(tierChange("end", log, log.localStartOffset));
+      else if (isCompared(log) && (isTiered(tier) || mayBegin(copy, log))) {
+        const { startOffset, partlyExpired } = expiryOf(copy, log.tiering!, nowMs);
+        if (!isTiered(tier)) changes.push(tierChange("check", log, Math.max(startOffset, log.startOffset)));
+        else if (startOffset > tier!.startOffset) changes.push(tierChange("delete", log, startOffset));
+        else if (partlyExpired !== null) partly.push([log, partlyExpired]);
+        // Otherwise a restore would download the whole topic, which may not fit its disks.
+        if (catalog.topics.get(log.topicId)!.metadata.isTiered) ready.push(log);
+      }
+    }
+    const problem = await this.#catchUp(unchecked, changes) ?? await this.#expireParts(partly, nowMs, changes);
+    await this.#change(changes);
+    await this.#report(catalog, ready);
+    return problem;
+  }
+
+  /**
+   * The work of a cluster that cannot write to its bucket. Tiering can still end.
+   * @param catalog that of another cluster, which now decides when records expire. Null if the bucket fails.
+   */
+  async withoutRound(catalog: Catalog | null): Promise<string | null> {
+    const tiered = [...this.#image.topics.values()].filter(({ tiers, restore }) => tiers !== undefined && !restore?.source);
+    if (tiered.length === 0) return null;
+    const logs = await surveyLogs(this.#context, tiered.map(({ topicId }) => topicId));
+    const changes: TierChange[] = [];
+    const unchecked: (readonly [LedLog, number])[] = [];
+    for (const log of logs.byKey.values()) {
+      const tier = tierOf(this.#image, log);
+      if (tier === undefined || log.tiering === undefined) continue;
+      const storedStart = catalog === null ? -1 : catalog.copyOf(log)?.startOffset ?? Infinity;
+      const isBehind = isUnchecked(this.#image, log);
+      if (isBehind && (catalog !== null || log.tiering.isEnding)) unchecked.push([log, tier.startOffset]);
+      else if (isBehind) continue;
+      else if (this.#ends(log) || storedStart >= log.localStartOffset) changes.push(tierChange("end", log, log.localStartOffset));
+      else if (storedStart > tier.startOffset) changes.push(tierChange("delete", log, storedStart));
+    }
+    const problem = await this.#catchUp(unchecked, changes);
+    await this.#change(changes);
+    return problem;
+  }
+
+  #ends(log: LedLog): boolean {
+    const tier = tierOf(this.#image, log);
+    return tier !== undefined && (isTiered(tier) ? log.tiering!.isEnding : !log.tiering!.isEnabled);
+  }
+
+  /** Returns the time that retention uses. */
+  #retentionTime(): number {
+    const { clock } = this.#context.services.io;
+    const [nowMs, jumpMs] = [clock.wall(), clock.wall() - clock.mono() - this.#clockOffsetMs];
+    this.#clockOffsetMs += jumpMs;
+    if (jumpMs > CLOCK_JUMP_MS && this.areInUse) {
+      this.#expiresFrom = clock.mono() + CLOCK_PAUSE_MS;
+      log("warn", "The wall clock jumped: for an hour, no records of tiered topics expire by their age", { jumpMs: Math.round(jumpMs) });
+    }
+    return clock.mono() < this.#expiresFrom ? -Infinity : nowMs;
+  }
+
+  /** Lets each log continue at an offset. The bucket has the committed records before it, so the leader's own ones no longer count. */
+  async #catchUp(targets: readonly (readonly [LedLog, number])[], changes: TierChange[]): Promise<string | null> {
+    let problem: string | null = null;
+    await Promise.all(Array.from(Map.groupBy(targets, ([{ leader }]) => leader), async ([leader, ofLeader]) => {
+      const pieces = ofLeader.map(([{ topicId, partition }, end]) => ({
+        topicId,
+        partition,
+        after: 0,
+        chunk: null,
+        endOffset: end,
+        startOffset: end,
+      }));
+      const request = { steps: [pieces], restoredEnds: [], skipsDamaged: false, budgetMs: STEP_MS };
+      const row = await this.#context.call(leader, "fill", request, STEP_MS + FINISH_MS);
+      const failure = row.ok ? row.value[0]?.problem : row.message;
+      if (failure !== undefined) problem ??= `After an unclean election, a partition cannot catch up with the bucket: ${failure}`;
+    }));
+    if (targets.length === 0) return null;
+    const { byKey } = await surveyLogs(this.#context, [...new Set(targets.map(([{ topicId }]) => topicId))]);
+    for (const [key, end] of targets) {
+      const log = byKey.get(keyOf(key));
+      if (log !== undefined && log.localStartOffset >= end) changes.push(tierChange("check", log, 0));
+    }
+    return problem;
+  }
+
+  async #expireParts(partly: readonly (readonly [LedLog, Chunk])[], nowMs: number, changes: TierChange[]): Promise<string | null> {
+    const { services: { io }, store } = this.#context;
+    const endsAt = io.clock.mono() + SEARCH_MS;
+    const read = async ([, chunk]: readonly [LedLog, Chunk]) =>
+      decodeChunk(chunk, await store.getPack(chunk.pack, chunk.position, chunk.bytes));
+    try {
+      for await (const [[log, chunk], content] of readingAhead(partly, PACKS_IN_MEMORY, read)) {
+        if (content === null) this.#onDamage(chunk.pack);
+        else changes.push(tierChange("delete", log, expiredEnd(chunk, content.batches, nowMs - log.tiering!.retentionMs)));
+        if (io.clock.mono() >= endsAt) break;
+      }
+      return null;
+    } catch (error) {
+      return `Expired records are not deleted: ${problemOf(io, error)}`;
+    }
+  }
+
+  async #change(changes: TierChange[]): Promise<void> {
+    const { io, controller } = this.#context.services;
+    while (changes.length > 0) {
+      await controller.changeBucket(
+        { kind: "changeTiers", changes: changes.splice(0, CHANGES_MAX) },
+        io.deadlines.in("bucket.metadata", STEP_MS),
+      );
+    }
+  }
+
+  /** A node that misses the report keeps its records until the next one. */
+  async #report(catalog: Catalog, logs: readonly LedLog[]): Promise<void> {
+    const byNode = new Map<NodeId, RequestOf<"evict">[number][]>(activeBrokers(this.#context).map((node) => [node, []]));
+    for (const log of logs) {
+      const { topicId, partition } = log;
+      const copy = { topicId, partition, ...uploadedLog(catalog, catalog.copyOf(log)!, log) };
+      for (const node of this.#image.topicById(topicId)?.partitions[partition]?.replicas ?? []) byNode.get(node)?.push(copy);
+    }
+    await Promise.all(
+      Array.from(byNode, ([node, copies]) => copies.length > 0 ? this.#context.call(node, "evict", copies, STEP_MS) : null),
+    );
+  }
+}
+
+/** Runs on each replica. */
+export async function evict({ services: { io, controller, partitions, storage } }: Context, copies: RequestOf<"evict">): Promise<null> {
+  const deadline = io.deadlines.in("bucket.evict", STEP_MS / 2);
+  // The tiering of a partition may have begun a moment ago.
+  await controller.catchUp(deadline);
+  for (const copy of copies) partitions.byId(copy.topicId, copy.partition)?.uploaded(copy);
+  await io.deadlines.guard(deadline, "the disk", storage.evict());
+  return null;
+}

@@ -1,0 +1,73 @@
+/**
+ * Decides which segments of tiered logs leave the disk: by `local.retention.ms` and `local.retention.bytes`, and the oldest ones when space
+ * is short. Only committed records that are in the bucket do so. Deletes nothing. Source: KIP-405, decision 87.
+ */
+import { toNumberOrInfinity } from "../../protocol/mod.ts";
+import type { StoredLog } from "../log/partition_log.ts";
+
+/** A smaller active segment frees too little space for the cost of a new one. */
+const ROLLED_BYTES_MIN = 64 * 1024;
+
+interface UploadedSegment {
+  readonly log: StoredLog;
+  readonly endOffset: number;
+  readonly bytes: number;
+  /** The latest time in this segment and all earlier ones. */
+  readonly newestMs: number;
+  readonly isDue: boolean;
+}
+
+/**
+ * Returns the new start of each log. Rolls the logs whose active segment should leave, now or after its upload.
+ * @param missingBytes the space that the disk should get back.
+ */
+export function planEviction(logs: readonly StoredLog[], nowMs: number, missingBytes: number): ReadonlyMap<StoredLog, number> {
+  const isShort = missingBytes > 0;
+  const starts = new Map(logs.map((log) => [log, log.tier.startOffset <= log.highWatermark ? log.tier.startOffset : 0]));
+  const uploaded = logs.flatMap((log) => uploadedSegments(log, nowMs));
+  const spare = isShort ? uploaded.filter(({ isDue, log }) => !isDue && log.settings.localRetention!.yieldsSpace) : [];
+  for (const { log, endOffset, bytes, isDue } of [...uploaded.filter(({ isDue }) => isDue), ...spare.sort(byAge)]) {
+    if (!isDue && missingBytes <= 0) break;
+    if (!isDue && endOffset === log.logEndOffset && bytes < ROLLED_BYTES_MIN) continue;
+    starts.set(log, Math.max(endOffset, starts.get(log)!));
+    missingBytes -= bytes;
+  }
+  for (const [log, start] of starts) if (shouldRoll(log, Math.max(start, log.logStartOffset), nowMs, missingBytes > 0)) log.roll();
+  return starts;
+}
+
+/** Returns the size of the records that can make room, now or after their upload. */
+export const evictableBytes = (logs: readonly StoredLog[]): number =>
+  logs.reduce((sum, log) => sum + (log.settings.localRetention!.yieldsSpace ? log.sizeBytes : 0), 0);
+
+const byAge = (a: UploadedSegment, b: UploadedSegment): number => a.newestMs - b.newestMs;
+
+function uploadedSegments(log: StoredLog, nowMs: number): readonly UploadedSegment[] {
+  const { segments, settings: { localRetention } } = log;
+  const { ms, bytes } = localRetention!;
+  const uploadedEnd = Math.min(log.tier.uploadedEnd, log.highWatermark);
+  const found: UploadedSegment[] = [];
+  let [sizeBytes, newestMs] = [log.sizeBytes, -Infinity];
+  for (const [at, segment] of segments.entries()) {
+    const endOffset = segments[at + 1]?.base ?? log.logEndOffset;
+    if (endOffset > uploadedEnd) break;
+    if (segment.size === 0) continue;
+    const previous = found.at(-1);
+    const ownMs = toNumberOrInfinity(segment.newestMs(segments[at + 1]));
+    const isOver = ms >= 0 && nowMs - ownMs > ms || bytes >= 0 && sizeBytes > bytes;
+    newestMs = Math.max(newestMs, ownMs);
+    found.push({ log, endOffset, bytes: segment.size, newestMs, isDue: isOver && (previous?.isDue ?? true) });
+    sizeBytes -= segment.size;
+  }
+  return found;
+}
+
+/** Rolls only the last remaining segment, so that a log gets no more of them while the bucket is down. */
+function shouldRoll(log: StoredLog, start: number, nowMs: number, isShort: boolean): boolean {
+  const { ms, bytes, yieldsSpace } = log.settings.localRetention!;
+  const active = log.segments.at(-1);
+  if (active === undefined || active.size === 0 || active.base > start) return false;
+  const isOld = ms >= 0 && nowMs - toNumberOrInfinity(active.firstTimestamp) > ms;
+  const isLarge = bytes >= 0 && active.size > bytes || isShort && yieldsSpace && active.size >= ROLLED_BYTES_MIN;
+  return start === log.logEndOffset || isOld || isLarge;
+}

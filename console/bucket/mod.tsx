@@ -72,12 +72,20 @@ export function Bucket() {
   );
 }
 
-function Notices({ health: { problem, damagedObjectCount, lostTopicCount }, verification }: Status) {
+function Notices({ health, lackingTopics, verification }: Status) {
+  const { problem, damagedObjectCount, lackingTopicCount = 0 } = health;
+  const lostTopicCount = health.lostTopicCount - lackingTopicCount;
   return (
     <>
       {problem !== null && <Notice tone="warning">{problem}</Notice>}
       {damagedObjectCount > 0 && (
         <Notice tone="warning">Not replaced yet: {plural(damagedObjectCount, "damaged or missing object")}.</Notice>
+      )}
+      {lackingTopics.length > 0 && (
+        <Notice tone="bad">
+          Old records of {lackingTopics.join(", ")}{" "}
+          are damaged or missing in the bucket. Consumers wait until the objects are back, or until you confirm the loss.
+        </Notice>
       )}
       {lostTopicCount > 0 && (
         <Notice tone="warning">

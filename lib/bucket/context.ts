@@ -35,6 +35,8 @@ export interface Context {
   readonly store: Store;
   readonly limits: BucketLimits;
   readonly isClosed: boolean;
+  /** Monotonic time before which no records expire in the tiered partitions that this node leads. */
+  readonly retentionBeginsAt: number;
   /** Executes an operation on a node, which may be this one. */
   call<Name extends keyof Operations>(node: NodeId, name: Name, request: RequestOf<Name>, budgetMs: number): Promise<Row<ReplyOf<Name>>>;
 }

@@ -28,6 +28,8 @@ export interface TieringRules {
   readonly isDeleting: boolean;
   readonly retentionMs: number;
   readonly retentionBytes: number;
+  /** The time until retention begins, if the leader has just started. */
+  readonly noticeMs?: number;
   /** How long an expired record may stay because its chunk has newer ones. */
   readonly delayMs: number;
   /** Smaller chunks are merged. */
@@ -101,7 +103,7 @@ export interface FillFailure {
 export interface Report {
   readonly problem: string | null;
   /** Null if the controller cannot read the bucket. */
-  readonly counts: Pick<BucketHealth, "damagedObjectCount" | "lostTopicCount"> | null;
+  readonly counts: Pick<BucketHealth, "damagedObjectCount" | "lostTopicCount" | "lackingTopicCount"> | null;
   readonly isFenced: boolean;
   /** Null if the controller has seen no complete copy. */
   readonly ageMs: number | null;

@@ -39,6 +39,7 @@ export class NodeBucket implements Bucket, Context {
   readonly handlers: readonly AnyHandler[];
   readonly remoteLogs: RemoteReader;
   isClosed = false;
+  retentionBeginsAt = -Infinity;
   readonly #send;
   readonly #writer: Writer;
   readonly #restorer: Restorer;
@@ -122,6 +123,7 @@ export class NodeBucket implements Bucket, Context {
       lagMs,
       problem: problem ?? (!isSilent ? null : isController(this) ? "The bucket or a node responds slowly" : NO_REPORT),
       unconfirmedTopicCount: unconfirmed.length,
+      lackingTopicCount: 0,
       ...counts ?? { damagedObjectCount: 0, lostTopicCount: 0 },
     };
   }
@@ -137,6 +139,11 @@ export class NodeBucket implements Bucket, Context {
   }
   confirm(topic: string | null, deadline: Deadline) {
     return this.#atController("confirm", { topic }, deadline);
+  }
+
+  /** Gives an operator time to correct the settings of this start (decision 68). Meanwhile the controller warns of what will expire. */
+  postponeRetention(ms: number): void {
+    this.retentionBeginsAt = this.services.io.clock.mono() + ms;
   }
 
   /** See `checkAtStart`. */

@@ -36,7 +36,8 @@ export class OperatorRequests {
       return restore?.isUnconfirmed ? [{ topic, phase: "unconfirmed", bytesLeft: 0, problem: this.#restorer.skippedIn(topicId) }] : [];
     });
     const contents = manifests && contentsOf(store.url, manifests.catalog);
-    return { health: this.#health(), undoMs: undoMs(this.#context), contents, restores, verification: this.#verification };
+    const lackingTopics = [...this.#writer.lacking].flatMap((topicId) => controller.image.topicById(topicId)?.name ?? []);
+    return { health: this.#health(), undoMs: undoMs(this.#context), contents, restores, lackingTopics, verification: this.#verification };
   }
 
   verify(): Verification {

@@ -13,8 +13,8 @@ import {
   INDEX_SIZE,
   LZ4_LEVEL,
   NO_JITTER,
-  NO_REMOTE_STORAGE,
   SYNCED,
+  UPLOADED_IN_ROUNDS,
   ZSTD_LEVEL,
 } from "./no_effect.ts";
 import { aclSettings } from "./security/acl_settings.ts";
@@ -332,8 +332,8 @@ const logs = [
   long("log.local.retention.bytes", -2, "Default of local.retention.bytes", { min: -2, ...live }),
   long("log.local.retention.ms", -2, "Default of local.retention.ms", { min: -2, ...live }),
   flag("log.preallocate", false, "Default of preallocate", { ...GROWING_FILES, ...live }),
-  limit("log.remote.copy.lag.bytes", -1, "Default of remote.copy.lag.bytes", { ...NO_REMOTE_STORAGE, ...live }),
-  limit("log.remote.copy.lag.ms", 0, "Default of remote.copy.lag.ms", { ...NO_REMOTE_STORAGE, ...live }),
+  limit("log.remote.copy.lag.bytes", -1, "Default of remote.copy.lag.bytes", { ...UPLOADED_IN_ROUNDS, ...live }),
+  limit("log.remote.copy.lag.ms", 0, "Default of remote.copy.lag.ms", { ...UPLOADED_IN_ROUNDS, ...live }),
   long("log.roll.jitter.ms", 0, "Default of segment.jitter.ms", { ...NO_JITTER, ...live, ...nullIfUnset }),
   int("log.roll.jitter.hours", 0, "Default of segment.jitter.ms in hours, if log.roll.jitter.ms is not set", { ...NO_JITTER, min: 0 }),
   flag("unclean.leader.election.enable", false, "Default of unclean.leader.election.enable", { ...CLEAN_ELECTION, ...live }),

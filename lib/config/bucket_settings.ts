@@ -29,5 +29,10 @@ export const bucketSettings = [
     oneOf: ["default", "AES256", "aws:kms"],
   }),
   text("bucket.kms.key.id", "", "The key for bucket.encryption=aws:kms. Empty for the default key", own),
-  flag("log.remote.storage.enable", false, "Default of remote.storage.enable. Does not apply to compacted and internal topics", ownAndLive),
+  flag(
+    "log.remote.storage.enable",
+    false,
+    "Default of remote.storage.enable. Does not apply to compacted and internal topics. Topics that are tiered stay so without it",
+    ownAndLive,
+  ),
 ] as const;

@@ -7,7 +7,7 @@ import { formatValue } from "./setting.ts";
 /** Effective values by name. A missing value, or null, stands for the default. */
 export type EffectiveSettings = ReadonlyMap<string, string | null>;
 
-/** The topic settings that `lossOfSettings` reads. */
+/** The topic settings that `lossOfSettings` reads, and whose defaults can delete records. */
 export const CLEANUP_SETTINGS: readonly string[] = [
   "cleanup.policy",
   "retention.ms",
@@ -59,7 +59,15 @@ export function lossOfSettings(before: EffectiveSettings, after: EffectiveSettin
     losses.push(`tombstones older than ${amountText(next.tombstoneMs, TIME_UNITS)}`);
   }
   if (next.electsUnclean && !old.electsUnclean) losses.push("the newest records of a partition whose in-sync replicas all fail");
+  if (endsTiering(before, after)) losses.push("all records that have left the disks, and are only in the bucket");
   return losses.length === 0 ? null : losses.join("; ");
+}
+
+/** Ignores the default of the brokers, which never ends the tiering of a topic. */
+function endsTiering(before: EffectiveSettings, after: EffectiveSettings): boolean {
+  const flag = (settings: EffectiveSettings, name: string) => settings.get(name)?.trim().toLowerCase();
+  return flag(before, "remote.storage.enable") === "true" && flag(after, "remote.storage.enable") === "false" &&
+    flag(after, "remote.log.delete.on.disable") === "true";
 }
 
 const youngerDuplicates = ({ compactionLagMs }: Cleanup): string =>

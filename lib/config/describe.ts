@@ -4,6 +4,7 @@ import type { ConfigResourceType, TopicImage } from "../state/metadata/image.ts"
 import { SETTINGS_OF, topicSettingByName } from "./names.ts";
 import type { ConfigSource, NodeSettings, SourcedValue } from "./node_settings.ts";
 import { acceptedForm, type ConfigType, formatValue, normalizeValue, type Setting, withoutUrlSecrets } from "./setting.ts";
+import { resolveTopicConfig } from "./topic_config.ts";
 
 export interface ConfigRow {
   readonly name: string;
@@ -41,8 +42,12 @@ export function describeConfigs(
 }
 
 /** Describes all settings of a topic. The partitions of a topic have the same number of replicas. */
-export function describeTopicConfigs({ configs, partitions }: TopicImage, settings: NodeSettings): readonly ConfigRow[] {
-  return describeConfigs("topic", configs, settings, effectiveMinInSync(null, partitions[0]!));
+export function describeTopicConfigs({ configs, partitions, tiers }: TopicImage, settings: NodeSettings): readonly ConfigRow[] {
+  const rows = describeConfigs("topic", configs, settings, effectiveMinInSync(null, partitions[0]!));
+  // The default neither applies to a compacted topic, nor ends the tiering of another one.
+  const { isEnabled, isEnding } = resolveTopicConfig(configs, settings.values).tiering;
+  const value = String(tiers === undefined ? isEnabled : !isEnding);
+  return rows.map((row) => row.name === "remote.storage.enable" ? { ...row, value } : row);
 }
 
 function row(setting: Setting, readOnly: boolean, sources: readonly SourcedValue[]): ConfigRow {
@@ -81,6 +86,7 @@ interface ConfiguredRow {
 export function isDefault({ name, value, source, synonyms }: ConfiguredRow): boolean {
   // In Kafka's protocol, a topic's value also has the source "default" if it comes from a setting such as `log.retention.hours`.
   const setting = topicSettingByName.get(name);
+  if (name === "remote.storage.enable" && value === "true") return false;
   if (source === "default") return setting?.synonyms?.[1] === undefined || value === formatValue(setting.default);
   return source === "dynamic-default-broker" && value === synonyms.find((one) => one.source === "default")?.value;
 }

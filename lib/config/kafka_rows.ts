@@ -20,6 +20,8 @@ export function kafkaRows(type: ConfigResourceType, rows: readonly ConfigRow[], 
 }
 
 function topicRow(row: ConfigRow, settings: NodeSettings): ConfigRow {
+  // Kafka has no broker setting for it, and so lists no default.
+  if (row.name === "remote.storage.enable") return { ...row, synonyms: row.synonyms.filter(({ source }) => source !== "default") };
   const names = UNITS.get(row.name);
   if (names === undefined) return row;
   // The lookup is skipped in the usual case, because a request can describe thousands of topics.

@@ -50,7 +50,8 @@ export {
   type SettingValue,
   unitOf,
 } from "./setting.ts";
-export { duringRestore, NO_TIERING, resolveTopicConfig, type TopicConfig, withTiering } from "./topic_config.ts";
+export { duringRestore, NO_TIERING, resolveTopicConfig, type TopicConfig, topicValue, withTiering } from "./topic_config.ts";
+export { localRetentionProblems, tieringDefaultProblems } from "./tiering.ts";
 export { topicSettings } from "./topic_settings.ts";
 export { clusterDefaults } from "./node_settings.ts";
 export { type ClusterAddresses, parseCluster } from "./voters.ts";

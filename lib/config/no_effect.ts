@@ -1,7 +1,7 @@
 /** Reasons why Barnabas ignores certain settings, and rules for validating their values. Shared by topic settings and broker settings. */
 
 export const SYNCED = { noEffect: "every batch is synced before it is acknowledged" };
-export const NO_REMOTE_STORAGE = { noEffect: "Barnabas has no remote storage, all records stay in the data directory" };
+export const UPLOADED_IN_ROUNDS = { noEffect: "all records reach the bucket within bucket.lag.ms" };
 export const ASSIGNED_AT_ONCE = { noEffect: "a member of a share group gets its partitions at once" };
 export const GROWING_FILES = { noEffect: "segment files grow as records are written" };
 export const INDEX_SIZE = { min: 4, noEffect: "an index grows with its segment" };

@@ -3,6 +3,7 @@ import type { Int64 } from "../protocol/mod.ts";
 import { groupDefaultProblems } from "./group_limits.ts";
 import { adminProtocolOf, formatAddress, httpListenersOf, isWildcard, parseAddress, parseListeners } from "./listeners.ts";
 import { withoutUrlSecrets } from "./setting.ts";
+import { tieringDefaultProblems } from "./tiering.ts";
 import { type ClusterAddresses, parseCluster } from "./voters.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 
@@ -28,7 +29,7 @@ export function settingProblems(settings: BrokerSettings): readonly string[] {
     "group.max.session.timeout.ms",
     settings.groupMaxSessionTimeoutMs,
   ]);
-  problems.push(...groupDefaultProblems(settings));
+  problems.push(...groupDefaultProblems(settings), ...tieringDefaultProblems(settings));
   ordered(["wal.sync.stall.ms", settings.walSyncStallMs], ["wal.sync.exit.ms", settings.walSyncExitMs]);
   return problems;
 }

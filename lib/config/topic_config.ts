@@ -31,25 +31,33 @@ export const NO_TIERING: TieringConfig = { isEnabled: false, isEnding: false, lo
 
 const NO_REPLICAS: ReadonlySet<string> = new Set();
 
-/** Returns the effective settings of a topic. @param overrides validated settings of the topic, from the metadata. */
-export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broker: BrokerSettings): TopicConfig {
-  const own = <T extends SettingValue | null>(name: string, fallback: T): T => {
-    const text = overrides.get(name);
-    const parsed = text === undefined ? null : parseValue(topicSettingByName.get(name)!, text);
-    return parsed?.ok ? parsed.value as T : fallback;
-  };
+/** Returns the value that a topic has of its own, or `otherwise`. */
+export function topicValue<T extends SettingValue | null>(overrides: ReadonlyMap<string, string>, name: string, otherwise: T): T {
+  const text = overrides.get(name);
+  const parsed = text === undefined ? null : parseValue(topicSettingByName.get(name)!, text);
+  return parsed?.ok ? parsed.value as T : otherwise;
+}
+
+/**
+ * Returns the effective settings of a topic.
+ * @param overrides validated settings of the topic, from the metadata.
+ * @param isTiered whether tiering has begun. Only the topic's own settings end it, so that a forgotten flag deletes no records.
+ */
+export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broker: BrokerSettings, isTiered = false): TopicConfig {
+  const own = <T extends SettingValue | null>(name: string, otherwise: T): T => topicValue(overrides, name, otherwise);
   const ownNumber = (name: string, otherwise: Int64) => toNumberOrInfinity(own(name, otherwise));
   const replicas = (name: string) => overrides.has(name) ? new Set(own<readonly string[]>(name, [])) : NO_REPLICAS;
   const cleanup = own("cleanup.policy", broker.logCleanupPolicy);
   const isCompacted = cleanup.includes("compact");
-  const isRemote = own("remote.storage.enable", broker.logRemoteStorageEnable);
+  const isEnding = !own("remote.storage.enable", true) && own("remote.log.delete.on.disable", false);
+  const isRemote = isTiered ? !isEnding : own("remote.storage.enable", broker.logRemoteStorageEnable);
   const keepsAll = isCompacted || own("remote.log.copy.disable", false);
   // With -2, records leave the disks when they are deleted, or when space is short.
   const localLimit = (name: string, otherwise: Int64) => keepsAll ? -1 : Math.max(-1, ownNumber(name, otherwise));
   return {
     tiering: {
       isEnabled: isRemote && !isCompacted && own("bucket.enable", true),
-      isEnding: !isRemote && own("remote.log.delete.on.disable", false),
+      isEnding,
       localRetention: {
         ms: localLimit("local.retention.ms", broker.logLocalRetentionMs),
         bytes: localLimit("local.retention.bytes", broker.logLocalRetentionBytes),

@@ -11,8 +11,8 @@ import {
   INDEX_SIZE,
   LZ4_LEVEL,
   NO_JITTER,
-  NO_REMOTE_STORAGE,
   SYNCED,
+  UPLOADED_IN_ROUNDS,
   ZSTD_LEVEL,
 } from "./no_effect.ts";
 import { type Synonym, unitMs } from "./setting.ts";
@@ -154,11 +154,11 @@ export const topicSettings = [
     synonyms: broker("log.preallocate"),
   }),
   limit("remote.copy.lag.bytes", -1, "Amount of newer data after which a segment is copied to remote storage", {
-    ...NO_REMOTE_STORAGE,
+    ...UPLOADED_IN_ROUNDS,
     synonyms: broker("log.remote.copy.lag.bytes"),
   }),
   limit("remote.copy.lag.ms", 0, "Age at which a segment is copied to remote storage", {
-    ...NO_REMOTE_STORAGE,
+    ...UPLOADED_IN_ROUNDS,
     synonyms: broker("log.remote.copy.lag.ms"),
   }),
   flag("remote.log.copy.disable", false, "Whether no more records leave the disks. Those in the bucket stay readable"),

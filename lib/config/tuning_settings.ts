@@ -1,14 +1,13 @@
 /** Declares Apache Kafka's dynamic broker settings that have no effect in Barnabas, so that tools can still apply and read them. */
 import { INT64_MAX } from "../protocol/mod.ts";
 import { double, flag, int, list, long, positive, text } from "./declare.ts";
-import { NO_REMOTE_STORAGE } from "./no_effect.ts";
 
 const because = (noEffect: string) => ({ live: true, noEffect });
 const THREADS = because("one event loop serves all clients");
 const CLEANER = because("one log at a time is compacted, with log.cleaner.dedupe.buffer.size of memory");
 const NO_BUFFER = { ...because("its records are written like all others"), min: 524_288 };
-const REMOTE = because(NO_REMOTE_STORAGE.noEffect);
-const REMOTE_LIMIT = { ...REMOTE, min: 1 };
+const REMOTE_WAIT = { ...because("a request waits for the bucket until its own timeout"), min: 1 };
+const REMOTE_LIMIT = { ...because("only shares of memory.limit.bytes limit the uploads, the downloads and their cache"), min: 1 };
 
 export const tuningSettings = [
   positive("background.threads", 10, "Threads for background tasks", THREADS),
@@ -40,14 +39,19 @@ export const tuningSettings = [
     ...because("streams groups are not supported"),
     min: 0,
   }),
-  flag("follower.fetch.last.tiered.offset.enable", false, "Whether new followers skip remote records", REMOTE),
-  positive("remote.fetch.max.wait.ms", 500, "Timeout of a remote fetch", REMOTE),
-  long("remote.list.offsets.request.timeout.ms", 30_000, "Timeout of a remote offset search", REMOTE_LIMIT),
+  flag(
+    "follower.fetch.last.tiered.offset.enable",
+    false,
+    "Whether new followers skip remote records",
+    because("a new follower always copies only the records on the disk of its leader"),
+  ),
+  positive("remote.fetch.max.wait.ms", 500, "Timeout of a remote fetch", REMOTE_WAIT),
+  long("remote.list.offsets.request.timeout.ms", 30_000, "Timeout of a remote offset search", REMOTE_WAIT),
   long("remote.log.index.file.cache.total.size.bytes", 1_073_741_824, "Cache for remote indexes", REMOTE_LIMIT),
   long("remote.log.manager.copy.max.bytes.per.second", INT64_MAX, "Rate limit of uploads", REMOTE_LIMIT),
   long("remote.log.manager.fetch.max.bytes.per.second", INT64_MAX, "Rate limit of downloads", REMOTE_LIMIT),
-  positive("remote.log.manager.copier.thread.pool.size", 10, "Threads for uploads", REMOTE),
-  positive("remote.log.manager.expiration.thread.pool.size", 10, "Threads for remote retention", REMOTE),
-  positive("remote.log.manager.follower.thread.pool.size", 2, "Threads for the remote offsets of followers", REMOTE),
-  positive("remote.log.reader.threads", 10, "Threads for downloads", REMOTE),
+  positive("remote.log.manager.copier.thread.pool.size", 10, "Threads for uploads", THREADS),
+  positive("remote.log.manager.expiration.thread.pool.size", 10, "Threads for remote retention", THREADS),
+  positive("remote.log.manager.follower.thread.pool.size", 2, "Threads for the remote offsets of followers", THREADS),
+  positive("remote.log.reader.threads", 10, "Threads for downloads", THREADS),
 ] as const;

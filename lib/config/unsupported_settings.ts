@@ -39,7 +39,6 @@ const off = (value: string): boolean => /^\s*(?:false)?\s*$/i.test(value);
 /** Refuses any value except an empty one. */
 const refusedWhenSet = (why: string) => (value: string, name: string): SettingSupport =>
   value.trim() === "" ? ignored : refused(name, value, why);
-const refusedWhenTrue = (why: string) => (value: string, name: string): SettingSupport => off(value) ? ignored : refused(name, value, why);
 
 const POLICY =
   "Barnabas cannot load Java classes, so it would accept requests that this policy forbids. Remove the setting if that is acceptable";
@@ -136,11 +135,13 @@ export const unsupportedSettings: readonly UnsupportedSetting[] = [
   {
     names: /^remote\.|^rsm\.config\.|^rlmm\.config\./,
     group: "tiered storage",
-    why: "there is no remote storage",
-    judge: (value, name) =>
-      name === "remote.log.storage.system.enable"
-        ? refusedWhenTrue("Barnabas has no remote storage. Remove the setting")(value, name)
-        : ignored,
+    why: "tiered storage is built in, and is available whenever the cluster has a bucket (bucket.url)",
+    judge(value, name, given) {
+      if (name !== "remote.log.storage.system.enable" || off(value)) return ignored;
+      return given("bucket.url")?.trim()
+        ? met
+        : refused(name, value, "tiered storage needs a bucket. Add --bucket URL, or remove the setting");
+    },
   },
   {
     names: /^log\.cleaner\.enable$/,

@@ -5,6 +5,7 @@
 import { checkConfig, checkConfigs, checkGroupConfigs, clusterDefaults, listDefault, type NodeSettings } from "../config/mod.ts";
 import { MIN_IN_SYNC_CONFIG, type NodeId, TRANSACTIONS_TOPIC } from "../protocol/mod.ts";
 import type { MetadataRules } from "../state/mod.ts";
+import { tieringProblem } from "./tiering_rules.ts";
 import type { Controller } from "./types.ts";
 
 /** Minimum replication factor of internal topics. If the cluster has fewer brokers than this, every broker holds a replica. */
@@ -41,6 +42,7 @@ export function metadataRules(config: NodeSettings): MetadataRules {
     },
     checkConfig,
     checkConfigs: (type, overrides) => checkConfigs(type, overrides) ?? (type === "group" ? checkGroupConfigs(settings, overrides) : null),
+    checkChange: (...change) => tieringProblem(config, ...change),
     listDefault,
   };
 }

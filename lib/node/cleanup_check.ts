@@ -4,6 +4,7 @@
  */
 import { cleanupDefaultsOf, type FactCollector } from "../admin/mod.ts";
 import type { Services } from "../broker/mod.ts";
+import type { NodeBucket } from "../bucket/mod.ts";
 import { cleanupDefaults, effectiveSettings, lossOfSettings } from "../config/mod.ts";
 import { toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
 import type { TopicImage } from "../state/mod.ts";
@@ -15,7 +16,7 @@ const log = logOf("node");
 /** The words that all these warnings have. */
 export const CLEANUP_WARNING = "will delete records";
 
-/** Longest time for which a warning postpones compaction. Equals the default time until the first retention check. */
+/** Longest time for which a warning postpones compaction and tiered retention. Equals the default time until the first retention check. */
 const NOTICE_MS = 300_000;
 const NAMES_MAX = 10;
 
@@ -24,16 +25,18 @@ interface Start {
   readonly isEmptyBroker: boolean;
   /** The topics of `--topic`. */
   readonly topics: readonly Pick<TopicImage, "name" | "configs">[];
+  readonly bucket: NodeBucket | null;
 }
 
 /**
  * Warns of the records that this node is about to delete, and refuses an empty broker that would delete more than the others.
  * Call this before the broker registers. @throws {SettingsRefused}
  */
-export async function checkCleanup(services: Services, facts: FactCollector, { isEmptyBroker, topics }: Start): Promise<void> {
+export async function checkCleanup(services: Services, facts: FactCollector, { isEmptyBroker, topics, bucket }: Start): Promise<void> {
   if (isEmptyBroker && services.controller.image.topics.size > 0) await refuseShorterRetention(services, facts);
   const checkMs = toNumberOrInfinity(services.settings.logRetentionCheckIntervalMs);
   if (checkMs !== Infinity) warnOfRetention(services, checkMs);
+  bucket?.postponeRetention(Math.min(checkMs, NOTICE_MS));
   warnOfCompaction(services, Math.min(checkMs, NOTICE_MS));
   for (const topic of topics) warnOfIgnoredSettings(services, topic);
 }

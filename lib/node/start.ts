@@ -249,7 +249,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const { server, forwardingListeners } = createServer(context, broker, links);
     await checkBucket(attempt, bucket, controller, server);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
-    if (options.checksCleanup) await checkCleanupDefaults(context, core, services, facts);
+    if (options.checksCleanup) await checkCleanupDefaults(context, core, broker, facts);
     const listeners = await listen(context, server);
     const membership = await register(context, core, { server, listeners, rules });
     facts.isRestoring = controller.image.bucket?.isRestoring === true;
@@ -467,7 +467,7 @@ async function startReplicas(
     nodeId,
     storage,
     settingsOf: (topic) => {
-      const config = resolveTopicConfig(topic.configs, settings);
+      const config = resolveTopicConfig(topic.configs, settings, topic.tiers !== undefined);
       const tuned = tuning?.log === undefined ? config : { ...config, log: { ...config.log, ...tuning.log } };
       return withTiering(duringRestore(tuned, topic.restore), topic, mayBeginTiering(settings, controller.image, topic));
     },
@@ -575,12 +575,14 @@ function createServer(
 function checkCleanupDefaults(
   context: StartContext,
   { controller, storage }: Core,
-  services: Services,
+  { services, bucket }: ReturnType<typeof createBroker>,
   facts: FactCollector,
 ): Promise<void> {
   const { nodeId, seat, topics = [], attempt } = context;
   const isEmpty = !controller.image.brokers.has(nodeId) || hasLostData(controller.image, nodeId, storage.identity.directoryId);
-  return attempt.unlessInterrupted(checkCleanup(services, facts, { isEmptyBroker: isEmpty && seat?.cluster.isBroker === true, topics }));
+  return attempt.unlessInterrupted(
+    checkCleanup(services, facts, { isEmptyBroker: isEmpty && seat?.cluster.isBroker === true, topics, bucket }),
+  );
 }
 
 async function listen({ listeners, attempt, tls }: StartContext, server: KafkaServer): Promise<readonly BoundListener[]> {

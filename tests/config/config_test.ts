@@ -33,10 +33,11 @@ describe("declared settings", () => {
     const golden = readFileSync(file, "utf8").trimEnd().split("\n").slice(1).map((line) => line.split("\t"));
     const ours = describeConfigs("topic", none, new NodeSettings());
     expect(ours.map((row) => [row.name, row.value, row.type.toUpperCase()])).toEqual(golden.map((row) => row.slice(0, 3)));
+    const own = (brokerSettings as readonly Setting[]).filter(({ own }) => own).map(({ name }) => name);
     for (const [name, , , synonyms] of golden) {
       const declared: readonly string[] = (topicSettings as readonly Setting[]).find((s) =>
         s.name === name
-      )!.synonyms?.map((s) => s.name) ?? [];
+      )!.synonyms?.map((s) => s.name).filter((synonym) => !own.includes(synonym)) ?? [];
       expect(synonyms!.split(",")).toEqual(declared.length > 0 ? declared as string[] : expect.anything());
     }
   });
@@ -108,7 +109,7 @@ describe("parseValue()", () => {
     ["follower.replication.throttled.replicas", "*,0:1", null],
     ["segment.index.bytes", "52428800", 52_428_800],
     ["remote.storage.enable", "false", false],
-    ["remote.storage.enable", "true", null],
+    ["remote.storage.enable", "true", true],
   ];
   for (const [name, given, value] of table) {
     test(`of ${name} ${value === null ? "refuses" : "takes"} "${given}"`, () => {

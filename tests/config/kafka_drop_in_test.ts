@@ -203,7 +203,8 @@ describe("what Apache Kafka is started with", () => {
       'Give all nodes the same "cluster.secret"',
     ],
     ["several directories", "log.dirs=/a,/b", "Barnabas stores all data in one directory"],
-    ["tiered storage", "remote.log.storage.system.enable=true", "Barnabas has no remote storage"],
+    ["tiered storage", "remote.log.storage.system.enable=true", "needs a bucket"],
+    ["tiered storage by default", "log.remote.storage.enable=true", "without a bucket"],
     ["a policy", "create.topic.policy.class.name=org.example.Policy", "Barnabas cannot load Java classes"],
     ["no compaction", "log.cleaner.enable=false", "compaction cannot be turned off"],
   ];

@@ -102,7 +102,7 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   listClusterConfigs: ["GET /v1/cluster/configs", [ofCluster("describe-configs")]],
   changeClusterConfigs: ["PATCH /v1/cluster/configs", [ofCluster("alter-configs")], SET],
   getVersionLevel: ["GET /v1/version-level", [ofCluster("describe")]],
-  raiseVersionLevel: ["PUT /v1/version-level", [ofCluster("alter")], { level: 4 }],
+  raiseVersionLevel: ["PUT /v1/version-level", [ofCluster("alter")], { level: 5 }],
   checkStop: ["GET /v1/stop-check", [ofCluster("describe")]],
   listUsers: ["GET /v1/users", [ofCluster("describe")]],
   setUser: ["PUT /v1/users/bob", [ofCluster("alter")], { password: "bob-secret" }],

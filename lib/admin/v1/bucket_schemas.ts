@@ -21,6 +21,7 @@ export const BucketHealth = z.object({
   damagedObjectCount: count("Number of damaged or missing objects that are not replaced yet", 0),
   unconfirmedTopicCount: count("Number of restored topics whose retention and compaction wait for a confirmation", 0),
   lostTopicCount: count("Number of topics that have lost records without a deletion. Nothing expires until a confirmation", 0),
+  lackingTopicCount: count("Number of those topics that are tiered, and whose lost records the bucket lacks too", 0).optional(),
 }).openapi("BucketHealth");
 
 const StoredTopic = z.object({
@@ -88,6 +89,11 @@ export const BucketStatus = z.object({
   contents: orNull(BucketContents, "Null if the controller cannot read the bucket, has not written to it yet, or never writes to it"),
   restoreCount: count("Length of `restores` without the limit", 0),
   restores: field(z.array(Restore), "Topics that are being restored, and then those that wait for a confirmation", []),
+  lackingTopics: field(
+    z.array(topic),
+    "Tiered topics with records that neither the disks nor the bucket have. A confirmation gives these up",
+    [],
+  ),
   verification: orNull(BucketVerification, "The running or latest verification; null if the current controller has run none"),
 }).openapi("BucketStatus");
 

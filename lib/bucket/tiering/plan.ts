@@ -41,9 +41,10 @@ export interface Expiry {
 /** Counts only the bytes in the bucket, so a partition keeps at least `retentionBytes`. */
 export function expiryOf(
   { chunks, startOffset }: PartitionCopy,
-  { retentionMs, retentionBytes, delayMs }: TieringRules,
+  { retentionMs, retentionBytes, delayMs, noticeMs = 0 }: TieringRules,
   nowMs: number,
 ): Expiry {
+  if (noticeMs > 0) return { startOffset, partlyExpired: null };
   const oldestMs = retentionMs < 0 ? -Infinity : nowMs - retentionMs;
   let excess = retentionBytes < 0 ? -1 : chunks.reduce((sum, chunk) => sum + recordBytes(chunk), -retentionBytes);
   for (const chunk of chunks) {
@@ -53,6 +54,12 @@ export function expiryOf(
     startOffset = chunk.endOffset;
   }
   return { startOffset, partlyExpired: null };
+}
+
+/** Returns the highest number of offsets that expire when the notice of a leader's start has ended. */
+export function expiringCount(copy: PartitionCopy, { tiering, startOffset }: LogState, nowMs: number): number {
+  const expiry = expiryOf(copy, { ...tiering!, noticeMs: 0 }, nowMs + tiering!.noticeMs!);
+  return Math.max(0, (expiry.partlyExpired?.endOffset ?? expiry.startOffset) - startOffset);
 }
 
 /** Returns the end of the first batches of a chunk that have only records from before `oldestMs`. */

@@ -12,7 +12,7 @@ import { type LedLog, surveyLogs } from "../logs.ts";
 import type { RequestOf } from "../messages.ts";
 import { decodeChunk } from "../objects/chunk.ts";
 import { readingAhead } from "../objects/store.ts";
-import { expiredEnd, expiryOf, isUnchecked, mayBegin, tierChange, tierOf, uploadedLog } from "./plan.ts";
+import { expiredEnd, expiringCount, expiryOf, isUnchecked, mayBegin, tierChange, tierOf, uploadedLog } from "./plan.ts";
 
 /** Number of changes in one command. */
 const CHANGES_MAX = 2_000;
@@ -21,6 +21,7 @@ const SEARCH_MS = 2_000;
 /** Retention pauses when the wall clock jumps, so that an operator can correct it (HAZARDS C1). */
 const CLOCK_JUMP_MS = 60_000;
 const CLOCK_PAUSE_MS = 3_600_000;
+const NAMES_MAX = 10;
 
 export class Tiers {
   readonly #context: Context;
@@ -29,6 +30,8 @@ export class Tiers {
   #clockOffsetMs: number;
   /** Monotonic time. */
   #expiresFrom = -Infinity;
+  /** The topics that the latest warning of a first retention check covers. */
+  #announced: ReadonlySet<string> = new Set();
 
   constructor(context: Context, onDamage: (pack: string) => void) {
     const { clock } = context.services.io;
@@ -48,6 +51,7 @@ export class Tiers {
   /** Call this while the bucket has all changes of the catalog. Returns a problem, or null. */
   async afterRound(catalog: Catalog, logs: readonly LedLog[], isCompared: (log: LedLog) => boolean): Promise<string | null> {
     const nowMs = this.#retentionTime();
+    this.#announce(catalog, logs, nowMs);
     const changes: TierChange[] = [];
     const partly: (readonly [LedLog, Chunk])[] = [];
     const unchecked: (readonly [LedLog, number])[] = [];
@@ -99,6 +103,23 @@ export class Tiers {
   #ends(log: LedLog): boolean {
     const tier = tierOf(this.#image, log);
     return tier !== undefined && (isTiered(tier) ? log.tiering!.isEnding : !log.tiering!.isEnabled);
+  }
+
+  /** Warns of the records that leaders will delete with the settings of their start (decision 68). Only the catalog knows these records. */
+  #announce(catalog: Catalog, logs: readonly LedLog[], nowMs: number): void {
+    const countOf = (log: LedLog) => expiringCount(catalog.copyOf(log)!, log, nowMs);
+    const affected = logs.filter((log) => log.tiering!.noticeMs !== undefined && countOf(log) > 0);
+    const names = new Set(affected.map(({ topicId }) => catalog.topics.get(topicId)!.metadata.name));
+    const isKnown = names.values().every((name) => this.#announced.has(name));
+    this.#announced = names;
+    if (isKnown) return;
+    log("warn", "The first retention check will delete records of tiered topics", {
+      inMs: affected.reduce((least, { tiering }) => Math.min(least, tiering!.noticeMs!), Infinity),
+      recordsMax: affected.reduce((sum, log) => sum + countOf(log), 0),
+      topicCount: names.size,
+      topics: [...names].slice(0, NAMES_MAX).join(", "),
+      fix: 'To keep them, restart with a longer retention, or run "barnabas config set topic/NAME retention.ms=-1 retention.bytes=-1"',
+    });
   }
 
   /** Returns the time that retention uses. */

@@ -40,8 +40,12 @@ export async function survey(context: Context, { topicIds, waitMs }: RequestOf<"
   }));
 }
 
-function tieringRules({ limits, store }: Context, { settings: { log, tiering }, isDeleting }: Partition): TieringRules {
+function tieringRules(
+  { limits, store, services, retentionBeginsAt }: Context,
+  { settings: { log, tiering }, isDeleting }: Partition,
+): TieringRules {
   const limit = (value: number) => log.cleanupPolicy.delete && value >= 0 && value < Infinity ? value : -1;
+  const noticeMs = Math.ceil(retentionBeginsAt - services.io.clock.mono());
   const retentionMs = limit(log.retentionMs);
   return {
     isEnabled: tiering.isEnabled,
@@ -49,6 +53,7 @@ function tieringRules({ limits, store }: Context, { settings: { log, tiering }, 
     isEnding: tiering.isEnding,
     retentionMs,
     retentionBytes: limit(log.retentionBytes),
+    ...noticeMs > 0 && { noticeMs },
     delayMs: Math.min(log.segmentMs, retentionMs),
     chunkBytes: limits.tieredChunkBytes * store.packShare,
   };

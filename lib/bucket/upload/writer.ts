@@ -304,6 +304,7 @@ export class Writer {
       problem,
       counts: catalog === undefined ? null : {
         damagedObjectCount: [...catalog.packs.keys()].filter(isLeft).length,
+        lackingTopicCount: this.#lacking.size,
         lostTopicCount: new Set([
           ...this.#lacking,
           ...catalog.deletions.flatMap(({ kind, metadata }) => kind === "lost" ? [metadata.topicId] : []),

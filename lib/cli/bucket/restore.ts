@@ -69,7 +69,7 @@ export const confirm = command({
   summary: "let retention work in restored topics, and let lost records expire in the bucket",
   details: `After a restore, retention and compaction wait, so that they do not delete old records before you have seen them.
 After a loss of records without a deletion, nothing expires in the bucket. This command ends both, and first says what
-will be deleted.`,
+will be deleted. It also gives up the records of tiered topics that neither the disks nor the bucket have.`,
   connects: true,
   isDestructive: true,
   json: "topicCount (those that have waited)",

@@ -19,6 +19,7 @@ const STATES = {
   "read-only": "read-only: this cluster is a copy (--restore-copy), and its changes reach no bucket",
   "fenced": 'fenced: another cluster has taken the bucket over. Run "barnabas doctor"',
 };
+const LACKING_ADVICE = 'Put their objects back, or give the records up with "barnabas bucket confirm"';
 const DELETIONS = { lost: "records lost", topic: "topic deleted", records: "records deleted" };
 
 export const status = command({
@@ -48,13 +49,15 @@ export const status = command({
   },
 });
 
-function healthFields({ health, undoMs, verification }: Status): Fields {
-  const { url, state, ageMs, lagMs, problem, damagedObjectCount, lostTopicCount } = health;
+function healthFields({ health, undoMs, verification, lackingTopics = [] }: Status): Fields {
+  const { url, state, ageMs, lagMs, problem, damagedObjectCount, lackingTopicCount = 0 } = health;
+  const lostTopicCount = health.lostTopicCount - lackingTopicCount;
   const fields: Fields = [
     ["Bucket", url],
     ["State", STATES[state]],
     ["Age of the copy", state === "read-only" ? null : `${durationText(ageMs)} (bucket.lag.ms is ${durationText(lagMs)})`],
     ["Problem", problem],
+    ["Records missing", lackingTopics.length === 0 ? null : `in ${lackingTopics.join(", ")}. ${LACKING_ADVICE}`],
     ["Damaged", damagedObjectCount === 0 ? null : `${counted(damagedObjectCount, "object")}, not replaced yet`],
     [
       "Deletions stay",

@@ -46,7 +46,7 @@ export async function lossOfChanges(
 
 async function lossesOfTopics(admin: AdminApi, topics: readonly string[], changes: readonly ConfigChange[]): Promise<readonly Loss[]> {
   const settings = await settingsOfTopics(admin, topics);
-  if (settings.length === 0 || !changes.some(({ name }) => CLEANUP_SETTINGS.includes(name))) return [];
+  if (settings.length === 0 || !changes.some(({ name }) => CLEANUP_SETTINGS.includes(name) || name.startsWith("remote."))) return [];
   // One broker has described the topics with its own defaults. The others may keep fewer records. Reading their settings needs a
   // permission for the cluster, which the owner of a topic may lack.
   const defaults = (await defaultsOfBrokers(admin)).flatMap((outcome) => outcome.ok ? [inheritedOf(outcome.value)] : []);

@@ -105,7 +105,7 @@ function configsAfter(state: MetadataState, request: ConfigsToChange, rules: Met
     if (value.value === null) after.delete(operation.name);
     else after.set(operation.name, value.value);
   }
-  const problem = rules.checkConfigs(request.type, after) ??
+  const problem = rules.checkConfigs(request.type, after) ?? rules.checkChange?.(state, request.type, request.name, after) ??
     (request.type === "topic" ? protectedConfigsProblem(request.name, after) : null);
   return problem === null ? done(after) : refused("INVALID_CONFIG", problem);
 }

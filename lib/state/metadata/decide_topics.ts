@@ -30,7 +30,7 @@ export function createTopics(state: MetadataState, topics: readonly TopicToCreat
     const isDeleted = wasDeleted(topic);
     const problem = isDeleted ? null : nameRefusal(state, topic.name) ?? planned.nameRefusal(topic.name);
     if (problem !== null) return problem;
-    const configs = initialConfigs(topic, rules);
+    const configs = initialConfigs(state, topic, rules);
     if (!configs.ok) return configs;
     const partitions = topic.assignments.length > 0 ? manual(state, topic) : automatic(state, topic, rules, planned);
     if (!partitions.ok) return partitions;
@@ -191,7 +191,7 @@ const collision = (name: string, other: string): Row<never> =>
     `Cannot create "${name}": it differs from "${other}" only in "." and "_", which collide in metric names`,
   );
 
-function initialConfigs(topic: TopicToCreate, rules: MetadataRules): Row<ReadonlyMap<string, string>> {
+function initialConfigs(state: MetadataState, topic: TopicToCreate, rules: MetadataRules): Row<ReadonlyMap<string, string>> {
   const cannot = `Cannot create "${topic.name}"`;
   const configs = new Map<string, string>(isProtectedTopic(topic.name) ? [["cleanup.policy", "compact"]] : []);
   for (const { name, value } of topic.configs) {
@@ -200,7 +200,9 @@ function initialConfigs(topic: TopicToCreate, rules: MetadataRules): Row<Readonl
     if (problem !== null) return refused("INVALID_CONFIG", problem);
     configs.set(name, value);
   }
-  const problem = rules.checkConfigs("topic", configs) ?? protectedConfigsProblem(topic.name, configs);
+  // A restore must succeed, also in a cluster with other defaults.
+  const conflict = topic.restore === undefined ? rules.checkChange?.(state, "topic", topic.name, configs) : null;
+  const problem = rules.checkConfigs("topic", configs) ?? conflict ?? protectedConfigsProblem(topic.name, configs);
   return problem === null ? done(configs) : refused("INVALID_CONFIG", problem);
 }
 

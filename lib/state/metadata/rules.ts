@@ -19,6 +19,8 @@ export interface MetadataRules {
   checkConfig(type: ConfigResourceType, key: string, value: string): string | null;
   /** Validates a resource's config overrides in combination. Returns an error message if they conflict, or null. */
   checkConfigs(type: ConfigResourceType, overrides: ReadonlyMap<string, string>): string | null;
+  /** Validates the new overrides of a resource against the state of the cluster. Returns an error message, or null. */
+  checkChange?(image: MetadataImage, type: ConfigResourceType, name: string, overrides: ReadonlyMap<string, string>): string | null;
   /** Returns a topic's configured `min.insync.replicas`, given its config overrides and the dynamic defaults of all brokers. */
   minInSync(overrides: ReadonlyMap<string, string>, defaults: ReadonlyMap<string, string>): ConfiguredMinInSync;
   /**

@@ -6,9 +6,9 @@ import { type Settings, valueOf } from "./types.ts";
 
 /**
  * Settings that fit only one cluster. With `controller.quorum.size=manual`, a restored cluster would never get more voters. With
- * `allow.loss.of`, a copy of the schemas would have no protection.
+ * `allow.loss.of`, a copy of the schemas would have no protection. `remote.log.delete.on.disable` would delete other records in a copy.
  */
-const NOT_COPIED = /\.throttled\.(replicas|rate)$|^controller\.quorum\.size$|^allow\.loss\.of$/;
+const NOT_COPIED = /\.throttled\.(replicas|rate)$|^controller\.quorum\.size$|^allow\.loss\.of$|^remote\.log\.delete\.on\.disable$/;
 const OWN_SOURCES: readonly ConfigEntry["source"][] = ["topic", "group", "dynamic-default-broker"];
 const OWN_SOURCE = { topic: "topic", group: "group", broker: "dynamic-default-broker" } as const;
 

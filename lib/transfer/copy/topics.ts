@@ -16,6 +16,11 @@ const ESSENTIAL = new Set([
   "message.timestamp.type",
 ]);
 
+const TIERING = "remote.storage.enable";
+
+const only = (settings: Settings, isWanted: (name: string, value: string) => boolean): Settings =>
+  Object.fromEntries(Object.entries(settings).filter(([name, value]) => isWanted(name, value)));
+
 export interface TopicSettings {
   /** The settings of the topic itself. */
   readonly own: Settings;
@@ -33,8 +38,7 @@ export function topicSettingsOf(topic: string, entries: readonly ConfigEntry[]):
 }
 
 /** Returns the effective values of the `ESSENTIAL` settings. */
-export const essentialOf = ({ own, inherited }: TopicSettings): Settings =>
-  Object.fromEntries(Object.entries({ ...inherited, ...own }).filter(([name]) => ESSENTIAL.has(name)));
+export const essentialOf = ({ own, inherited }: TopicSettings): Settings => only({ ...inherited, ...own }, (name) => ESSENTIAL.has(name));
 
 export const isCompacted = (settings: TopicSettings): boolean => essentialOf(settings)["cleanup.policy"]?.includes("compact") === true;
 
@@ -72,7 +76,9 @@ export async function planTopics(session: Session, topics: readonly WantedTopic[
       session.notes.add(text, alike.map(({ name }) => name));
     }
     for (const { name, partitionCount, settings } of alike) {
-      planned.push({ name, partitions: partitionCount, replicationFactor, configs: essentialOf(settings) });
+      // A target that tiers topics by default would not accept these later.
+      const untiered = only(settings.own, (name, value) => (name === TIERING || name === "bucket.enable") && value === "false");
+      planned.push({ name, partitions: partitionCount, replicationFactor, configs: { ...essentialOf(settings), ...untiered } });
     }
   }
   return planned;
@@ -91,7 +97,13 @@ async function possibleFactor({ admin }: Session, { name }: WantedTopic, wanted:
 /** Returns the changes after which the topic `target` behaves like the source. */
 export function changesOf({ notes }: Session, target: TopicView, ofSource: TopicSettings, ofTarget: TopicSettings): ConfigChange[] {
   const differing = Object.entries(ofSource.inherited).filter(([name, value]) => ofTarget.inherited[name] !== value);
-  const wanted: Record<string, string> = { ...Object.fromEntries(differing), ...ofSource.own };
+  // The target has other disks, so its operator may choose tiered storage there.
+  const wanted: Record<string, string> = {
+    ...Object.fromEntries(differing),
+    ...only(ofTarget.own, (name) => name.startsWith("local.retention.")),
+    ...ofSource.own,
+    ...only(ofTarget.own, (name) => name === TIERING),
+  };
   const factor = replicationFactorOf(target);
   if (factor > 0 && Number(wanted[MIN_IN_SYNC_CONFIG]) > factor) {
     wanted[MIN_IN_SYNC_CONFIG] = String(factor);
@@ -115,7 +127,8 @@ export async function changeTopic(session: Session, name: string, changes: reado
     throw new TransferFailed(`Cannot copy "${name}": ${why}. Change this setting in the source, or leave the topic out`);
   }
   for (const text of refused.map(textOf)) {
-    session.notes.leaveOut(`Left out the setting "${text}", which the target does not accept`, [name]);
+    const effect = text === `${TIERING}=true` ? ". Without a bucket, its disks must hold all records" : "";
+    session.notes.leaveOut(`Left out the setting "${text}", which the target does not accept${effect}`, [name]);
   }
   return refused;
 }

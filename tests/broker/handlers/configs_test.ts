@@ -153,7 +153,7 @@ describe("settings without effect", () => {
     const broker = await startBroker();
     const { errorCode: code, errorMessage } = await create1(broker, [{ name: "remote.storage.enable", value: "true" }]);
     expect(code).toBe(INVALID_CONFIG);
-    expect(errorMessage).toContain("Barnabas has no remote storage");
+    expect(errorMessage).toContain("the cluster has no bucket");
   });
 });
 

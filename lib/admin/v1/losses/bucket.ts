@@ -10,11 +10,12 @@ import { topicsText } from "./words.ts";
 const KEEP_ALL = new Map([["cleanup.policy", "delete"], ["retention.ms", "-1"], ["retention.bytes", "-1"]]);
 
 /** Returns the names of the topics that wait for a confirmation. @param only null for all. */
-export function waitingTopics({ restores, contents }: BucketStatus, only: string | null) {
+export function waitingTopics({ restores, contents, lackingTopics = [] }: BucketStatus, only: string | null) {
   const namesOf = (rows: readonly { readonly topic: string }[]) => rows.map(({ topic }) => topic).filter((name) => (only ?? name) === name);
   return {
     restored: namesOf(restores.filter(({ phase }) => phase === "unconfirmed")),
     lost: namesOf(contents?.deletions.filter(({ kind }) => kind === "lost") ?? []),
+    lacking: lackingTopics.filter((name) => (only ?? name) === name),
   };
 }
 
@@ -24,7 +25,7 @@ export async function lossOfConfirmation(
   only: string | null,
   call: Call,
 ): Promise<string | null> {
-  const { restored, lost } = waitingTopics(status, only);
+  const { restored, lost, lacking } = waitingTopics(status, only);
   const defaults = cleanupDefaults(services.nodeSettings);
   const losses = new Map<TopicImage, string>();
   for (const topic of restored.flatMap((name) => services.controller.image.topics.get(name) ?? [])) {
@@ -33,9 +34,15 @@ export async function lossOfConfirmation(
     if (loss !== null) losses.set(topic, loss);
   }
   const sentences = [await lossesText(services, losses, call) ?? []].flat();
-  if (lost.length > 0 || status.contents === null && status.health.lostTopicCount > 0) {
+  if (lost.length > 0 || status.contents === null && status.health.lostTopicCount > (status.health.lackingTopicCount ?? 0)) {
     const where = lost.length > 0 ? ` in ${topicsText(services, call.caller, lost)}` : "";
     sentences.push(`The records that the cluster has lost${where} expire in the bucket, which has their only copy.`);
+  }
+  if (lacking.length > 0) {
+    sentences.push(
+      `Gives up the records of ${topicsText(services, call.caller, lacking)} that have left the disks, and are damaged or missing in the ` +
+        "bucket. Consumers then skip them, even if the objects return.",
+    );
   }
   return sentences.join(" ") || null;
 }

@@ -3,7 +3,7 @@ import type { Call, Services } from "../../../broker/mod.ts";
 import { cleanupDefaults, effectiveSettings, lossOfSettings, resolveTopicConfig } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
-import { deletionProblem, type TopicImage } from "../../../state/mod.ts";
+import { deletionProblem, hasTieredPartitions, type TopicImage } from "../../../state/mod.ts";
 import { type LogStates, logStates } from "../log_states.ts";
 import { counted, someOf, topicsText } from "./words.ts";
 
@@ -90,11 +90,12 @@ function lossesInTopic({ controller, nodeSettings }: Services, { name, operation
   const topic = image.topics.get(name);
   const losses = new Map<TopicImage, string>();
   if (topic === undefined) return losses;
+  const after = changed(topic.configs, operations);
   for (const own of distinctOverrides(controller)) {
     const defaults = cleanupDefaults(nodeSettings.withOverrides(own, image.configs("broker", "")));
     const loss = lossOfSettings(
-      effectiveSettings(defaults, topic.configs),
-      effectiveSettings(defaults, changed(topic.configs, operations)),
+      new Map([...effectiveSettings(defaults, topic.configs), ["remote.storage.enable", String(hasTieredPartitions(topic))]]),
+      new Map([...effectiveSettings(defaults, after), ...after.entries().filter(([name]) => name.startsWith("remote."))]),
     );
     if (loss !== null) losses.set(topic, loss);
   }

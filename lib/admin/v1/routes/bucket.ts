@@ -48,13 +48,14 @@ function statusRoutes(api: Api, context: AdminContext): void {
     answer: BucketStatus,
     answers: { 200: "The state of the bucket" },
   }, async ({ query: { topic: only, limit = LIMIT.default }, caller, deadline }) => {
-    const { contents, restores: all, ...status } = valueOf(await bucketOf(context).status(deadline));
+    const { contents, restores: all, lackingTopics = [], ...status } = valueOf(await bucketOf(context).status(deadline));
     const { authorizer, controller } = context.services;
     const isVisible = visibleTopic(authorizer, caller);
     const isWanted = (topic: string) => (only ?? topic) === topic && isVisible({ topic });
     const restores = all.filter(({ topic }) => isWanted(topic)).sort((a, b) => a.phase.localeCompare(b.phase));
     const summary = contents && bucketSummary(contents, { isWanted, limit, exists: (topic) => controller.image.topics.has(topic) });
-    return { status: 200, body: { ...status, contents: summary, restoreCount: restores.length, restores: restores.slice(0, limit) } };
+    const lists = { restores: restores.slice(0, limit), lackingTopics: lackingTopics.filter(isWanted).slice(0, limit) };
+    return { status: 200, body: { ...status, contents: summary, restoreCount: restores.length, ...lists } };
   });
 
   api.add({
@@ -101,7 +102,9 @@ function restoreRoutes(api: Api, context: AdminContext): void {
     path: "/v1/bucket/confirm",
     id: "confirmBucket",
     summary: "Confirm a restore or a loss",
-    description: "Lets retention and compaction work in restored topics, and lets records that the cluster has lost expire in the bucket.",
+    description:
+      "Lets retention and compaction work in restored topics, and lets records that the cluster has lost expire in the bucket. " +
+      "Gives up the records of tiered topics that neither the disks nor the bucket have.",
     body: NewConfirmation,
     access: [onCluster("alter")],
     audited: ({ body }) => body,
@@ -111,8 +114,8 @@ function restoreRoutes(api: Api, context: AdminContext): void {
     answers: { 200: "The topics no longer wait" },
   }, async ({ body: { topic = null }, deadline }) => {
     const bucket = bucketOf(context);
-    const { restored, lost } = waitingTopics(valueOf(await bucket.status(deadline)), topic);
+    const { restored, lost, lacking } = waitingTopics(valueOf(await bucket.status(deadline)), topic);
     valueOf(await bucket.confirm(topic, deadline));
-    return { status: 200, body: { topicCount: new Set([...restored, ...lost]).size } };
+    return { status: 200, body: { topicCount: new Set([...restored, ...lost, ...lacking]).size } };
   });
 }

@@ -28,6 +28,8 @@ export interface BucketLimits {
   readonly deltasMax: number;
   /** Longest time between two listings of a small bucket. Only they show that it was emptied. */
   readonly sweepMs: number;
+  /** Number of packs that a sweep lists after one round. It continues after the next. */
+  readonly sweptPacksMax: number;
 }
 
 export interface Context {

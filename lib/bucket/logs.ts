@@ -1,8 +1,12 @@
 /** Asks all brokers for the state of the logs that they lead. */
+import { type Io, nextTurn } from "../io/mod.ts";
 import type { NodeId, Uuid } from "../protocol/mod.ts";
-import { keyOf } from "./catalog/types.ts";
+import type { Catalog } from "./catalog/catalog.ts";
+import { keyOf, type PartitionCopy } from "./catalog/types.ts";
 import { activeBrokers, type Context, STEP_MS } from "./context.ts";
 import type { LogState } from "./messages.ts";
+
+const CHUNKS_PER_TURN = 20_000;
 
 export type LedLog = LogState & { readonly leader: NodeId };
 
@@ -29,4 +33,22 @@ export async function surveyLogs(context: Context, topicIds: readonly Uuid[] | n
     }),
   );
   return { byKey, problem };
+}
+
+/** Visits each log with its copy. Gives other work a turn now and then, because a long history has millions of chunks. */
+export async function forEachCopy(
+  io: Io,
+  catalog: Catalog,
+  logs: readonly LedLog[],
+  visit: (log: LedLog, copy: PartitionCopy) => void,
+): Promise<void> {
+  let chunkCount = 0;
+  for (const log of logs) {
+    const copy = catalog.copyOf(log)!;
+    visit(log, copy);
+    chunkCount += copy.chunks.length;
+    if (chunkCount < CHUNKS_PER_TURN) continue;
+    chunkCount = 0;
+    await nextTurn(io);
+  }
 }

@@ -57,6 +57,8 @@ export interface UploadJob extends PartitionKey {
   readonly ranges: readonly OffsetRange[];
   /** Whether an operator has given up the records that neither the disk nor the bucket has. */
   readonly skipsLost: boolean;
+  /** Whether the chunks share no pack with those of other jobs. */
+  readonly hasOwnPacks: boolean;
 }
 
 export interface UploadResult extends PartitionKey {

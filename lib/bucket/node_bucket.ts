@@ -23,7 +23,7 @@ import { upload } from "./upload/uploader.ts";
 import { Writer } from "./upload/writer.ts";
 
 const MIB = 1024 * 1024;
-const LIMITS = { packBytes: 16 * MIB, blockBytes: MIB, mergeCount: 32, deltasMax: 256, sweepMs: 600_000 };
+const LIMITS = { packBytes: 16 * MIB, blockBytes: MIB, mergeCount: 32, deltasMax: 256, sweepMs: 600_000, sweptPacksMax: 30_000 };
 /** The shortest time between two rounds that a node asks for. */
 const HURRY_MS = 250;
 const MESSAGE = { name: "PeerBucket", apiKey: 10_200, request: { url: string, name: string, json: bytes }, result: { json: bytes } };

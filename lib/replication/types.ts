@@ -227,14 +227,12 @@ export interface Partition {
   findEpochAt(offset: number, deadline: Deadline): Promise<number>;
   findTimestamp(timestamp: Int64, deadline: Deadline, inTurn?: InTurn): Promise<TimestampOffset | null>;
   maxTimestamp(deadline: Deadline, inTurn?: InTurn): Promise<TimestampOffset | null>;
-  /** Returns the offset for `advanceLogStart`. @throws the errors of `deleteRecords`. */
-  deletionTarget(offset: number): number;
   /**
-   * Deletes the records below `offset` from the disks, and returns the new log start offset. Pass -1 to delete up to the high watermark.
-   * @throws {OffsetOutOfRange} if `offset` is above the high watermark.
+   * Checks a client's request to delete the records below `offset`, and returns the offset for `advanceLogStart`. -1 is the high watermark.
+   * @throws {OffsetOutOfRange} if `offset` is above the high watermark. @throws {RecordsNotDeletable}
    */
-  deleteRecords(offset: number, deadline: Deadline): Promise<number>;
-  /** Like `deleteRecords`, whatever the cleanup policy is. `offset` must be at most the high watermark. */
+  deletionTarget(offset: number): number;
+  /** Deletes the records below `offset` from the disks, and returns the log start. `offset` must be at most the high watermark. */
   advanceLogStart(offset: number, deadline: Deadline): Promise<number>;
   producers(): readonly ActiveProducer[];
 }

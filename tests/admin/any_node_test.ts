@@ -237,7 +237,7 @@ test("every node lists, shows and changes the groups and transactions of all coo
 test("the outcome of a forwarded change is unknown if the other node fails meanwhile", async () => {
   await using cluster = await start();
   await produce(cluster, 1, [{ partition: 2, value: "a" }]);
-  cluster.node(3).services.partitions.byName("tea", 2)!.deleteRecords = () => new Promise(() => queueMicrotask(() => cluster.kill(3)));
+  cluster.node(3).services.partitions.byName("tea", 2)!.advanceLogStart = () => new Promise(() => queueMicrotask(() => cluster.kill(3)));
   expect((await ask(cluster, 1, "DELETE", "/topics/tea/partitions/2/records?before=1&confirm=true")).status).toBe(504);
 });
 

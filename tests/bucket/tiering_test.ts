@@ -11,8 +11,12 @@ import {
   offsetAt,
   readBatches,
 } from "../../lib/broker/mod.ts";
+import type { RequestContext } from "../../lib/broker/handler.ts";
+import { importRecords } from "../../lib/broker/transfer/records.ts";
 import type { BucketLimits } from "../../lib/bucket/mod.ts";
 import { Consumer, Producer } from "../../lib/connect.ts";
+import { unpooled } from "../../lib/io/mod.ts";
+import { gapBatches } from "../../lib/protocol/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
 import type { ClusterOptions, TestCluster } from "../support/cluster.ts";
 import {
@@ -30,6 +34,7 @@ import {
   valueOf,
   write,
 } from "./clusters.ts";
+import { PlannedHistory } from "./planned_history.ts";
 
 const newBucket = useBuckets();
 const HOUR_MS = 3_600_000;
@@ -87,6 +92,16 @@ async function passHours(cluster: TestCluster, from: number, to: number): Promis
     cluster.setClockAhead(1, hours * HOUR_MS);
     await copyAll(cluster);
   }
+}
+
+/** Starts the stopped node 1 with an empty disk. */
+async function returnAsNewLeader(cluster: TestCluster): Promise<void> {
+  cluster.replaceDisk(1);
+  await cluster.start(1);
+  await cluster.until(({ topics }) => topics.get("orders")!.partitions[0]!.isr.length === 3);
+  await using admin = await adminOf(cluster);
+  await admin.electLeaders([ORDERS]);
+  await cluster.until(({ topics }) => topics.get("orders")!.partitions[0]!.leader === 1);
 }
 
 async function whileAway(bucket: TestBucket, work: () => Promise<void>): Promise<void> {
@@ -256,12 +271,7 @@ test("a new replica skips the history, serves it as the leader, and knows its le
   await write(cluster, "orders", "c", "d");
   const secondEpoch = leaderOf(cluster).leaderEpoch;
   await evictAll(cluster);
-  cluster.replaceDisk(1);
-  await cluster.start(1);
-  await cluster.until(({ topics }) => topics.get("orders")!.partitions[0]!.isr.length === 3);
-  await using admin = await adminOf(cluster);
-  await admin.electLeaders([ORDERS]);
-  await cluster.until(({ topics }) => topics.get("orders")!.partitions[0]!.leader === 1);
+  await returnAsNewLeader(cluster);
   await copyAll(cluster);
   const leader = leaderOf(cluster);
   expect(leader).toMatchObject({ logStartOffset: 0, localStartOffset: 4, sizeBytes: 0 });
@@ -269,6 +279,38 @@ test("a new replica skips the history, serves it as the leader, and knows its le
   expect(await leader.findEpochEnd(firstEpoch, deadlineOf(cluster))).toEqual({ leaderEpoch: firstEpoch, endOffset: 2 });
   expect(await leader.findEpochEnd(secondEpoch, deadlineOf(cluster))).toEqual({ leaderEpoch: secondEpoch, endOffset: 4 });
   expect(await leader.findEpochAt(1, deadlineOf(cluster))).toBe(firstEpoch);
+});
+
+test("a restored backup keeps its log start, and producers see that instead of the local one", async () => {
+  await using cluster = await start(newBucket());
+  await evictAll(cluster);
+  const { services } = cluster.node(1);
+  const request = { ...ORDERS, offset: 0, records: [...gapBatches(0, 5)][0]!, logStartOffset: 5, timeoutMs: 20_000 };
+  const context = { services, bufferRef: unpooled, deadline: deadlineOf(cluster) } as unknown as RequestContext;
+  expect(await importRecords.handle(request, context)).toMatchObject({ errorCode: 0 });
+  await write(cluster, "orders", "a");
+  await evictAll(cluster);
+  expect(leaderOf(cluster).appendImported([...gapBatches(6, 7)][0]!, unpooled)).toMatchObject({ ok: true, logStartOffset: 5 });
+  expect(await read(cluster, "orders")).toEqual(["5:a"]);
+});
+
+test("old records of different topics get packs of their own when they are merged", async () => {
+  const bucket = newBucket();
+  await using cluster = await start(bucket, {}, withLimits({ mergeCount: 4 }));
+  await using admin = await adminOf(cluster);
+  await admin.createTopics([{ name: "users", partitions: 1, configs: TIERED }]);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  for (let count = 0; count < 6; count++) {
+    const timestamp = Date.now() - 24 * HOUR_MS;
+    for (const topic of ["orders", "users"]) await producer.send({ topic, partition: 0, value: `${topic} ${count}`, timestamp });
+    await evictAll(cluster);
+  }
+  const merged = bucket.files("packs").map((path) => readFileSync(path, "latin1")).filter((text) => /orders 0.*orders 3/s.test(text));
+  expect(merged.map((text) => text.includes("users"))).toEqual([false]);
+});
+
+test("the merges of new records do not upload the history of other partitions again and again", () => {
+  expect(new PlannedHistory(20, 1_000).run(3).uploadsPerRecord).toBeLessThan(7);
 });
 
 test("after an unclean election, a log without records continues at the end of the bucket", async () => {

@@ -318,6 +318,23 @@ test("an undo keeps the offsets of a partition whose records have expired", asyn
   expect((await read(cluster, "found")).at(-1)).toBe("1:b");
 });
 
+test("the sweep of a large bucket takes several rounds, and misses only the packs that are gone", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { ...topicsOf("orders"), tuningOf: () => ({ bucket: { sweepMs: 0, sweptPacksMax: 1 } }) });
+  for (const value of ["kept", "gone"]) {
+    await write(cluster, "orders", value);
+    await copyAll(cluster);
+  }
+  const [kept, gone] = bucket.files("packs");
+  rmSync(gone!);
+  for (let at = 0; at < 2_100; at++) writeFileSync(`${bucket.folder}/packs/000000000000-${at}`, "");
+  await round(cluster);
+  expect(bucket.files("packs").length).toBe(1_101);
+  await copyAll(cluster, () => bucket.files("packs").length === 2);
+  expect(bucket.files("packs").filter((path) => readFileSync(path).includes("kept"))).toEqual([kept!]);
+  expect(bucket.has("gone")).toBe(true);
+});
+
 test("an emptied bucket is noticed and filled again, long before anything expires", async () => {
   const bucket = newBucket();
   await using cluster = await bucket.start({}, { ...topicsOf("orders"), tuningOf: () => ({ bucket: { sweepMs: 0 } }) });

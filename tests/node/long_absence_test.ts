@@ -212,7 +212,7 @@ test("a former leader forgets an open transaction if it has another record in pl
     check();
   });
   await other.send({ topic: "users", key: "bob", value: "committed" });
-  await partitionOn(1).deleteRecords(2, deadline());
+  await partitionOn(1).advanceLogStart(2, deadline());
 
   await bringBack(cluster);
   expect(partitionOn(3).lastStableOffset).toBe(3);

@@ -54,7 +54,7 @@ test("a former leader whose log starts after the new leader's end copies the rec
   await using cluster = await start();
   await cluster.stop(2);
   await send(cluster, ["a", "b", "c", "d", "e"]);
-  await partitionOn(cluster, 1).deleteRecords(4, deadlineIn(cluster));
+  await partitionOn(cluster, 1).advanceLogStart(4, deadlineIn(cluster));
 
   cluster.kill(1);
   await electSecond(cluster);
@@ -81,7 +81,7 @@ test.each([2, 7])("an empty follower whose log starts after the new leader's end
   await cluster.stop(2);
   await cluster.stop(3);
   await send(5);
-  await partitionOn(1).deleteRecords(5, deadline());
+  await partitionOn(1).advanceLogStart(5, deadline());
   // After a restart, the leader no longer has the deleted records in memory. Node 3 continues at offset 5, and knows no leader epoch.
   await cluster.stop(1);
   await cluster.start(1);

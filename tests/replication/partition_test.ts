@@ -1,4 +1,6 @@
 import { describe, expect, test } from "bun:test";
+import type { Deadline } from "../../lib/io/mod.ts";
+import type { Partition } from "../../lib/replication/types.ts";
 import { Closed, Overloaded, unpooled } from "../../lib/io/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { type AppendResult, LocalPartition, RecordsNotDeletable } from "../../lib/replication/mod.ts";
@@ -213,7 +215,7 @@ describe("LocalPartition.read()", () => {
     const { partition, log, deadline } = setUp();
     for (let at = 0; at < 3; at++) ok(partition.append(batch(1), unpooled, CLIENT));
     log.sync();
-    await partition.deleteRecords(2, deadline);
+    await partition.advanceLogStart(2, deadline);
     expect(read(partition, 1)).rejects.toBeInstanceOf(OffsetOutOfRange);
     expect((await read(partition, 2)).logStartOffset).toBe(2);
   });
@@ -225,24 +227,27 @@ describe("LocalPartition.read()", () => {
   });
 });
 
-describe("LocalPartition.deleteRecords()", () => {
+describe("LocalPartition.deletionTarget() and advanceLogStart()", () => {
+  const deleteRecords = async (partition: Partition, offset: number, deadline: Deadline) =>
+    await partition.advanceLogStart(partition.deletionTarget(offset), deadline);
+
   test("advances the log start up to the high watermark, and notifies subscribers", async () => {
     const { partition, log, deadline } = setUp();
     for (let at = 0; at < 4; at++) ok(partition.append(batch(1), unpooled, CLIENT));
     log.sync();
     let results = 0;
     partition.subscribe(() => results++);
-    expect(await partition.deleteRecords(2, deadline)).toBe(2);
-    expect(await partition.deleteRecords(1, deadline)).toBe(2);
-    expect(await partition.deleteRecords(-1, deadline)).toBe(4);
+    expect(await deleteRecords(partition, 2, deadline)).toBe(2);
+    expect(await deleteRecords(partition, 1, deadline)).toBe(2);
+    expect(await deleteRecords(partition, -1, deadline)).toBe(4);
     expect(results).toBe(2);
-    expect(partition.deleteRecords(5, deadline)).rejects.toBeInstanceOf(OffsetOutOfRange);
-    expect(partition.deleteRecords(-2, deadline)).rejects.toBeInstanceOf(OffsetOutOfRange);
+    expect(deleteRecords(partition, 5, deadline)).rejects.toBeInstanceOf(OffsetOutOfRange);
+    expect(deleteRecords(partition, -2, deadline)).rejects.toBeInstanceOf(OffsetOutOfRange);
   });
 
   test("rejects topics that are only compacted", () => {
     const { partition, deadline } = setUp({ settings: { log: { ...LOG_SETTINGS, cleanupPolicy: { delete: false, compact: true } } } });
-    expect(partition.deleteRecords(0, deadline)).rejects.toBeInstanceOf(RecordsNotDeletable);
+    expect(deleteRecords(partition, 0, deadline)).rejects.toBeInstanceOf(RecordsNotDeletable);
   });
 });
 

@@ -146,7 +146,7 @@ class History {
     if (partition?.isLeader !== true) return;
     const to = Math.max(partition.logStartOffset, partition.highWatermark - amount);
     this.world.deletedTo = Math.max(this.world.deletedTo, to);
-    const deletion = partition.deleteRecords(to, this.world.time.deadlines.in("delete", 1_000));
+    const deletion = partition.advanceLogStart(to, this.world.time.deadlines.in("delete", 1_000));
     deletion.then(() => this.world.deletionsCompleteTo = Math.max(this.world.deletionsCompleteTo, to), (error: unknown) => {
       if (!(error instanceof DeadlineExceeded)) throw error;
     });

@@ -86,7 +86,7 @@ describe("Replicator", () => {
     const { world, leader, followers } = await start();
     append(leader, 3);
     await exchange(world);
-    const deletion = leader.partition!.deleteRecords(2, world.time.deadlines.in("delete", 1_000));
+    const deletion = leader.partition!.advanceLogStart(2, world.time.deadlines.in("delete", 1_000));
     let isDone = false;
     void deletion.then(() => isDone = true);
     await exchange(world, [leader, followers[0]!]);

@@ -30,12 +30,7 @@ export async function deleteRecordsBefore(
     return refused("LEADER_NOT_AVAILABLE", `Cannot delete the records of "${topic}-${index}": ${why}. Try again`);
   }
   try {
-    const target = partition.value.deletionTarget(offset);
-    const isTiered = partition.value.settings.log.localRetention !== undefined;
-    if (isTiered && !await deleteInMetadata(services, partition.value, target, deadline)) {
-      return refused("NOT_LEADER_OR_FOLLOWER", `Cannot delete the records of "${topic}-${index}": its leader has changed. Try again`);
-    }
-    return { ok: true, value: await partition.value.deleteRecords(target, deadline) };
+    return await advanceLogStart(services, partition.value, partition.value.deletionTarget(offset), deadline);
   } catch (error) {
     const name = kafkaErrorOf(error);
     if (name === "OFFSET_OUT_OF_RANGE") {
@@ -46,13 +41,23 @@ export async function deleteRecordsBefore(
   }
 }
 
-/** The log start of a tiered partition is in the metadata. Returns false if the controller knows of another leader epoch. */
-async function deleteInMetadata({ controller }: Services, led: Partition, startOffset: number, deadline: Deadline): Promise<boolean> {
-  const { topicId, partition, leaderEpoch } = led;
-  if (startOffset <= led.logStartOffset) return true;
-  const changes = [{ topicId, partition, leaderEpoch, action: "delete", startOffset }] as const;
-  await controller.changeBucket({ kind: "changeTiers", changes }, deadline);
-  return led.isLeader && led.leaderEpoch === leaderEpoch;
+/**
+ * Deletes the committed records below `startOffset`, and returns the new log start. That of a tiered partition is in the metadata, and
+ * changes first. Otherwise the records would only count as gone from the disks.
+ */
+export async function advanceLogStart(
+  { controller }: Services,
+  led: Partition,
+  startOffset: number,
+  deadline: Deadline,
+): Promise<Row<number>> {
+  const { topic, topicId, partition, leaderEpoch } = led;
+  if (led.settings.log.localRetention !== undefined && startOffset > led.logStartOffset) {
+    const changes = [{ topicId, partition, leaderEpoch, action: "delete", startOffset }] as const;
+    await controller.changeBucket({ kind: "changeTiers", changes }, deadline);
+  }
+  if (led.isLeader && led.leaderEpoch === leaderEpoch) return { ok: true, value: await led.advanceLogStart(startOffset, deadline) };
+  return refused("NOT_LEADER_OR_FOLLOWER", `Cannot delete the records of "${topic}-${partition}": its leader has changed. Try again`);
 }
 
 /** Returns false if a client may have seen a higher high watermark: this node has just become leader (KIP-207), or may have been replaced. */

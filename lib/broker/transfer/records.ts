@@ -9,6 +9,7 @@ import { copyProblem, errorCode, ImportRecords, type KafkaErrorName } from "../.
 import { refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { denial, whole } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
+import { advanceLogStart } from "../operations/delete_records.ts";
 import { ledPartition } from "../operations/led_partition.ts";
 
 /** Time beyond the client's timeout in which the handler reports that timeout. */
@@ -47,8 +48,8 @@ export const importRecords = handler({
     if (endBefore !== offset) return outcome("OFFSET_OUT_OF_RANGE", `Cannot ${action} at offset ${offset}: the log ends at ${end}`);
     if (logStartOffset <= 0) return outcome("NONE", null);
     if (!partition.isLeader) return outcome("NOT_LEADER_OR_FOLLOWER", null);
-    await partition.advanceLogStart(Math.min(logStartOffset, end), until);
-    return outcome("NONE", null);
+    const advanced = await advanceLogStart(services, partition, Math.min(logStartOffset, end), until);
+    return advanced.ok ? outcome("NONE", null) : outcome(advanced.error, advanced.message);
   },
 
   refuse: (_request, error, message) => outcome(error, message),

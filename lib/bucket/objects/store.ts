@@ -1,5 +1,5 @@
 /** The objects of a bucket: their keys, the time limits of requests, and the check of permissions. */
-import { type Deadline, DeadlineExceeded, type Io, listAll, type ObjectStore } from "../../io/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io, type ObjectStore } from "../../io/mod.ts";
 import { NUMBER_DIGITS } from "../catalog/types.ts";
 import { BucketUnusable, REQUEST_OP } from "../errors.ts";
 
@@ -22,6 +22,12 @@ export const manifestKey = (number: number): string => `manifests/${digits(numbe
 export const packKey = (name: string): string => `packs/${name}`;
 /** Only the manifest with this number may add the pack. So a pack that this manifest lacks will never be used. */
 export const packName = (manifestNumber: number, random: string): string => `${digits(manifestNumber)}-${random}`;
+
+export interface Listing {
+  readonly sizes: ReadonlyMap<string, number>;
+  /** Null if no more objects follow. */
+  readonly lastName: string | null;
+}
 
 /** All calls throw `IoFailed` or `DeadlineExceeded`. */
 export class Store {
@@ -74,12 +80,12 @@ export class Store {
 
   /** Returns the numbers in ascending order. */
   async listManifests(): Promise<readonly number[]> {
-    return [...(await this.#list("manifests/", /^\d{12}$/)).keys()].map(Number);
+    return [...(await this.#list("manifests/", /^\d{12}$/)).sizes.keys()].map(Number);
   }
 
-  /** Returns the size of each pack. */
-  listPacks(): Promise<ReadonlyMap<string, number>> {
-    return this.#list("packs/", /^\d{12}-[0-9a-f]+$/);
+  /** Lists the packs whose names come after `after`, until it has seen `countMax` objects. */
+  listPacks(after: string, countMax: number): Promise<Listing> {
+    return this.#list("packs/", /^\d{12}-[0-9a-f]+$/, after, countMax);
   }
 
   async delete(keys: readonly string[]): Promise<void> {
@@ -102,12 +108,18 @@ export class Store {
   }
 
   /** Leaves out objects with other names, because they belong to other programs. */
-  async #list(prefix: string, form: RegExp): Promise<ReadonlyMap<string, number>> {
-    let pages = 0;
-    const nextPage = () => (pages++, this.#deadline(0));
-    const objects = await this.#counted(listAll(this.#objects, prefix, nextPage));
-    this.stats.requests += pages - 1;
-    return new Map(objects.map(({ key, bytes }) => [key.slice(prefix.length), bytes] as const).filter(([name]) => form.test(name)));
+  async #list(prefix: string, form: RegExp, after = "", countMax = Infinity): Promise<Listing> {
+    const sizes = new Map<string, number>();
+    for (let count = 0; count < countMax;) {
+      const { objects, hasMore } = await this.#counted(this.#objects.list(prefix, after && prefix + after, this.#deadline(0)));
+      for (const { key, bytes } of objects) {
+        after = key.slice(prefix.length);
+        if (form.test(after)) sizes.set(after, bytes);
+      }
+      if (!hasMore) return { sizes, lastName: null };
+      count += objects.length;
+    }
+    return { sizes, lastName: after };
   }
 
   #deadline(bytes: number): Deadline {

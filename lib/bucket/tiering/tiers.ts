@@ -8,7 +8,7 @@ import type { Catalog } from "../catalog/catalog.ts";
 import { type Chunk, endOf, keyOf } from "../catalog/types.ts";
 import { activeBrokers, type Context, FINISH_MS, log, PACKS_IN_MEMORY, STEP_MS } from "../context.ts";
 import { problemOf } from "../errors.ts";
-import { type LedLog, surveyLogs } from "../logs.ts";
+import { forEachCopy, type LedLog, surveyLogs } from "../logs.ts";
 import type { RequestOf } from "../messages.ts";
 import { decodeChunk } from "../objects/chunk.ts";
 import { readingAhead } from "../objects/store.ts";
@@ -56,8 +56,8 @@ export class Tiers {
     const partly: (readonly [LedLog, Chunk])[] = [];
     const unchecked: (readonly [LedLog, number])[] = [];
     const ready: LedLog[] = [];
-    for (const log of logs) {
-      const [tier, copy] = [tierOf(this.#image, log), catalog.copyOf(log)!];
+    await forEachCopy(this.#context.services.io, catalog, logs, (log, copy) => {
+      const tier = tierOf(this.#image, log);
       if (isUnchecked(this.#image, log)) unchecked.push([log, Math.max(endOf(copy), tier!.startOffset)]);
       else if (this.#ends(log)) changes.push(tierChange("end", log, log.localStartOffset));
       else if (isCompared(log) && (isTiered(tier) || mayBegin(copy, log))) {
@@ -68,7 +68,7 @@ export class Tiers {
         // Otherwise a restore would download the whole topic, which may not fit its disks.
         if (catalog.topics.get(log.topicId)!.metadata.isTiered) ready.push(log);
       }
-    }
+    });
     const problem = await this.#catchUp(unchecked, changes) ?? await this.#expireParts(partly, nowMs, changes);
     await this.#change(changes);
     await this.#report(catalog, ready);
@@ -190,11 +190,11 @@ export class Tiers {
   /** A node that misses the report keeps its records until the next one. */
   async #report(catalog: Catalog, logs: readonly LedLog[]): Promise<void> {
     const byNode = new Map<NodeId, RequestOf<"evict">[number][]>(activeBrokers(this.#context).map((node) => [node, []]));
-    for (const log of logs) {
+    await forEachCopy(this.#context.services.io, catalog, logs, (log, copy) => {
       const { topicId, partition } = log;
-      const copy = { topicId, partition, ...uploadedLog(catalog, catalog.copyOf(log)!, log) };
-      for (const node of this.#image.topicById(topicId)?.partitions[partition]?.replicas ?? []) byNode.get(node)?.push(copy);
-    }
+      const uploaded = { topicId, partition, ...uploadedLog(catalog, copy, log) };
+      for (const node of this.#image.topicById(topicId)?.partitions[partition]?.replicas ?? []) byNode.get(node)?.push(uploaded);
+    });
     await Promise.all(
       Array.from(byNode, ([node, copies]) => copies.length > 0 ? this.#context.call(node, "evict", copies, STEP_MS) : null),
     );

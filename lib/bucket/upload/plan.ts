@@ -4,12 +4,16 @@
  * Repairing a pack, merging small chunks, and removing deleted or compacted records are one operation: the leader uploads offsets again.
  */
 import { invariant } from "../../io/mod.ts";
-import { type Catalog, type Draft, fits, overwrite } from "../catalog/catalog.ts";
+import { type Catalog, type Draft, fits, indexAt, overwrite } from "../catalog/catalog.ts";
+import { sizeOf } from "../catalog/contents.ts";
 import { type Chunk, endOf, isIndexed, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";
 import type { LogState, OffsetRange, UploadResult } from "../messages.ts";
 
 /** A merge can leave two small chunks, because it may fill the rest of one pack and begin another. */
 const STRANDED_MIN = 4;
+/** From this age on, or from this part of the size of a full chunk on, an object of its own costs less than repeated uploads. */
+const SETTLED_MS = 6 * 3_600_000;
+const SETTLED_SHARE = 1 / 4;
 
 export interface MergeRules {
   /** Chunks from this size on are not merged. */
@@ -98,6 +102,18 @@ export function oldRanges(
   const chosen = new Set(wanted);
   const needed = chunks.filter((chunk) => chosen.has(chunk) || differsInCompaction(chunk, log));
   return joined(needed.slice(firstOfRound(needed, log, rules)).map(rangeOf));
+}
+
+/**
+ * Returns whether ranges that are uploaded again should share no pack with other partitions. Each merge or deletion in a shared pack
+ * uploads all its other chunks again, and for the history of tiered topics that would never end.
+ */
+export function needsOwnPacks({ chunks }: PartitionCopy, { tiering }: LogState, ranges: readonly OffsetRange[], nowMs: number): boolean {
+  return tiering !== undefined && ranges.some(({ from, end }) => {
+    const replaced = chunks.slice(indexAt(chunks, from), indexAt(chunks, end));
+    const isOld = Math.abs(nowMs - (replaced[0]!.firstMs ?? nowMs)) >= SETTLED_MS;
+    return isOld || sizeOf(replaced) >= tiering.chunkBytes * SETTLED_SHARE;
+  });
 }
 
 /**

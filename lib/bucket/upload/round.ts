@@ -12,10 +12,10 @@ import { updateEntries, updateTopics } from "../catalog/metadata.ts";
 import { endOf, hasRecords, keyOf, type PartitionKey } from "../catalog/types.ts";
 import { type Context, FINISH_MS } from "../context.ts";
 import { LOST_ADVICE, StepFailed } from "../errors.ts";
-import { type LedLog, type Logs, surveyLogs } from "../logs.ts";
+import { forEachCopy, type LedLog, type Logs, surveyLogs } from "../logs.ts";
 import type { OffsetRange } from "../messages.ts";
 import { isUnchecked } from "../tiering/plan.ts";
-import { accept, duePacks, followLog, keptEndOf, newRanges, oldRanges } from "./plan.ts";
+import { accept, duePacks, followLog, keptEndOf, needsOwnPacks, newRanges, oldRanges } from "./plan.ts";
 
 /** The parts of the interval for open transactions, and for uploading offsets again. New records may take all of it. */
 const TRANSACTION_SHARE = 1 / 6;
@@ -55,6 +55,7 @@ export interface RoundOptions {
 interface Work {
   readonly log: LedLog;
   readonly ranges: readonly OffsetRange[];
+  readonly hasOwnPacks?: boolean;
 }
 
 export class Round {
@@ -96,7 +97,7 @@ export class Round {
 
     const newOffsets = offsets.map((log) => ({ log, ranges: newRanges(this.#copyOf(log), log) }));
     await this.#upload(newOffsets, intervalMs, true);
-    await this.#upload(this.#rewrites([...offsets, ...records]), intervalMs * REWRITE_SHARE, false);
+    await this.#upload(await this.#rewrites([...offsets, ...records]), intervalMs * REWRITE_SHARE, false);
     return hasAllRecords && offsets.every((log) => this.#isCopied(log)) ? this.#completeAt([...offsets, ...records]) : null;
   }
 
@@ -203,29 +204,25 @@ export class Round {
     return [...sorted.slice(first), ...sorted.slice(0, first)];
   }
 
-  #rewrites(logs: readonly LedLog[]): readonly Work[] {
+  async #rewrites(logs: readonly LedLog[]): Promise<readonly Work[]> {
     const { catalog, nowMs } = this.#draft;
     const due = duePacks(catalog, nowMs, this.#options.cleanupDelayMs);
     const isDue = due.size === 0 ? null : (pack: string) => due.has(pack);
-    const all = logs.map((log) => ({ log, ranges: oldRanges(this.#copyOf(log), log, isDue, this.#context.limits) }));
-    // Records that expire at the same time share packs.
-    const retentionOf = ({ log }: Work) => log.tiering?.retentionMs ?? -2;
-    return all.filter(({ ranges }) => ranges.length > 0).sort((a, b) => retentionOf(a) - retentionOf(b));
+    const all: Work[] = [];
+    await forEachCopy(this.#context.services.io, catalog, logs, (log, copy) => {
+      const ranges = oldRanges(copy, log, isDue, this.#context.limits);
+      if (ranges.length > 0) all.push({ log, ranges, hasOwnPacks: needsOwnPacks(copy, log, ranges, nowMs) });
+    });
+    return all.sort((a, b) => Number(a.hasOwnPacks) - Number(b.hasOwnPacks));
   }
 
   async #upload(all: readonly Work[], budgetMs: number, areNew: boolean): Promise<void> {
     const [draft, { manifestNumber, givenUp, lacking }] = [this.#draft, this.#options];
     const needed = all.filter(({ log, ranges }) => ranges.length > 0 || !this.isCompared(log));
     await Promise.all(Array.from(Map.groupBy(needed, ({ log }) => log.leader), async ([leader, work]) => {
-      const jobs = work.map(({ log: { topicId, partition, leaderEpoch }, ranges }) => {
-        return {
-          topicId,
-          partition,
-          leaderEpoch,
-          ranges,
-          anchor: this.#copyOf({ topicId, partition }).anchor,
-          skipsLost: givenUp.has(topicId),
-        };
+      const jobs = work.map(({ log: { topicId, partition, leaderEpoch }, ranges, hasOwnPacks = false }) => {
+        const { anchor } = this.#copyOf({ topicId, partition });
+        return { topicId, partition, leaderEpoch, ranges, anchor, skipsLost: givenUp.has(topicId), hasOwnPacks };
       });
       const row = await this.#context.call(leader, "upload", { manifestNumber, jobs, budgetMs }, budgetMs + FINISH_MS);
       if (!row.ok) return void (this.problem ??= row.message);

@@ -42,6 +42,11 @@ class OpenPack {
 
   constructor(readonly name: string, readonly fullBytes: number, public buffer: Uint8Array) {}
 
+  accepts(job: UploadJob): boolean {
+    const first = this.chunks[0]?.task.job;
+    return first === undefined || this.length < this.fullBytes && !first.hasOwnPacks && !job.hasOwnPacks;
+  }
+
   add(bytes: Uint8Array): void {
     const length = this.length + bytes.length;
     if (length > this.buffer.length) {
@@ -91,7 +96,7 @@ export async function upload(context: Context, { manifestNumber, jobs, budgetMs 
     const name = packName(manifestNumber, io.random("bucket").bytes(NAME_BYTES).toHex());
     const buffer = buffers.pop() ?? new Uint8Array(packBytes + Math.min(packBytes, 2 * READ_BYTES));
     const pack = new OpenPack(name, Math.ceil(packBytes * store.packShare), buffer);
-    while (hasWork() && pack.length < pack.fullBytes) {
+    while (hasWork() && pack.accepts(queue[next]!.job)) {
       const task = queue[next++]!;
       await addChunks(context, task, pack);
       if (task.ranges.length > 0) queue.push(task);

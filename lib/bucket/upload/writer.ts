@@ -2,6 +2,7 @@
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
 import { refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { type Catalog, Draft } from "../catalog/catalog.ts";
+import type { Pack } from "../catalog/types.ts";
 import { type Context, isController, log, STEP_MS, undoMs } from "../context.ts";
 import { problemOf, StepFailed } from "../errors.ts";
 import { Loop } from "../loop.ts";
@@ -39,6 +40,8 @@ interface Session {
   readonly memory: RoundMemory;
   /** Monotonic time. */
   sweepsAt: number;
+  /** The name of the last pack that an unfinished sweep has seen, or null. */
+  sweptTo: string | null;
   /** Why the last sweep has failed, or null. */
   sweepProblem: string | null;
 }
@@ -191,7 +194,7 @@ export class Writer {
     if (lacksTakeover) takeOver(new Draft(loaded.catalog, io.clock.wall()));
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
     const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId, writer: { term, id: this.#id } });
-    return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweepProblem: null };
+    return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweptTo: null, sweepProblem: null };
   }
 
   /**
@@ -250,7 +253,7 @@ export class Writer {
     const tierProblem = await this.#tiers.afterRound(catalog, round.tiered, (log) => round.isCompared(log));
     round.problem = tierProblem ?? round.problem;
 
-    if (io.clock.mono() >= session.sweepsAt) await this.#sweep(session);
+    if (session.sweptTo !== null || io.clock.mono() >= session.sweepsAt) await this.#sweep(session);
     if (this.#isSnapshotDue(catalog)) {
       this.#hasDamagedManifests = false;
       await manifests.writeSnapshot();
@@ -282,13 +285,14 @@ export class Writer {
   async #sweep(session: Session): Promise<void> {
     const { services: { io }, store, limits } = this.#context;
     try {
-      const swept = await findUnused(store, session.manifests);
+      const swept = await findUnused(store, session.manifests, session.sweptTo ?? "", limits.sweptPacksMax);
       if (swept === null) throw new StepFailed("Another node or cluster has written to the bucket");
       this.repair(swept);
       await store.delete(swept.unused);
       const pauseMs = Math.min(this.#cleanupDelayMs, limits.sweepMs * Math.max(1, session.manifests.catalog.packs.size / SWEEP_PACKS));
-      Object.assign(session, { sweepsAt: io.clock.mono() + pauseMs, sweepProblem: null });
-      session.memory.comparedIn.clear(); // Forgets deleted topics.
+      if (session.sweptTo === null) session.sweepsAt = io.clock.mono() + pauseMs;
+      Object.assign(session, { sweptTo: swept.lastName, sweepProblem: null });
+      if (swept.lastName === null) session.memory.comparedIn.clear(); // Forgets deleted topics.
     } catch (error) {
       if (error instanceof StepFailed) throw error;
       session.sweepProblem = `Expired objects are not deleted: ${problemOf(io, error)}`;
@@ -297,14 +301,14 @@ export class Writer {
 
   #report(problem: string | null): void {
     const catalog = this.#session?.manifests.catalog ?? (this.#lacking.size > 0 ? this.#loaded?.catalog : undefined);
-    const isLeft = (name: string) => catalog!.packs.get(name)!.isDamaged && catalog!.packs.get(name)!.retiredIn === undefined;
+    const isLeft = ({ isDamaged, retiredIn }: Pack) => isDamaged && retiredIn === undefined;
     this.#onReport({
       isFenced: this.#fencedProblem !== null,
       ageMs: this.#completeAt === null ? null : this.#context.services.io.clock.mono() - this.#completeAt,
       problem,
       counts: catalog === undefined ? null : {
-        damagedObjectCount: [...catalog.packs.keys()].filter(isLeft).length,
         lackingTopicCount: this.#lacking.size,
+        damagedObjectCount: [...catalog.packs.values()].filter(isLeft).length,
         lostTopicCount: new Set([
           ...this.#lacking,
           ...catalog.deletions.flatMap(({ kind, metadata }) => kind === "lost" ? [metadata.topicId] : []),

@@ -302,7 +302,7 @@ export class LocalPartition implements Partition {
     const refusal = this.#refusalOf(-1);
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     const check = this.#log.checkMarker(marker);
-    if (check.kind === "duplicate") return accepted(this.#log, -1, this.#log.logEndOffset - 1, -1);
+    if (check.kind === "duplicate") return accepted(this, -1, this.#log.logEndOffset - 1, -1);
     if (check.kind !== "append") return refused(this, MARKER_ERRORS[check.kind], check.detail);
     this.joins.ended(marker);
     this.firstBatches.forget(marker.producerId);
@@ -331,7 +331,7 @@ export class LocalPartition implements Partition {
     this.#readableBytes.appended(lastOffset + 1, batch.byteLength);
     this.#awaitSync();
     this.#listener?.appended(this);
-    return accepted(this.#log, baseOffset, lastOffset, logAppendTimeMs);
+    return accepted(this, baseOffset, lastOffset, logAppendTimeMs);
   }
 
   isAcknowledged(lastOffset: number, acks: 1 | -1): boolean {
@@ -416,10 +416,6 @@ export class LocalPartition implements Partition {
 
   deletionTarget(offset: number): number {
     return deletionTarget(this, this.#settings.log, offset);
-  }
-
-  async deleteRecords(offset: number, deadline: Deadline): Promise<number> {
-    return await this.advanceLogStart(this.deletionTarget(offset), deadline);
   }
 
   async advanceLogStart(target: number, deadline: Deadline): Promise<number> {

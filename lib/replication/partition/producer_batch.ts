@@ -21,7 +21,7 @@ export function checkProducerBatch(
 ): AppendResult | null {
   const sequence = log.checkSequence(batch, options.isNewEpoch);
   if (sequence.kind === "duplicate") {
-    return accepted(log, sequence.baseOffset, sequence.lastOffset, usesLogAppendTime ? sequence.timestamp : -1);
+    return accepted(partition, sequence.baseOffset, sequence.lastOffset, usesLogAppendTime ? sequence.timestamp : -1);
   }
   if (sequence.kind !== "append") return refused(partition, SEQUENCE_ERRORS[sequence.kind], sequence.detail);
   if (options.internal) return null;
@@ -39,7 +39,7 @@ export function checkProducerBatch(
   return null;
 }
 
-export function accepted({ logStartOffset }: PartitionLog, baseOffset: number, lastOffset: number, logAppendTimeMs: Int64): AppendResult {
+export function accepted({ logStartOffset }: Partition, baseOffset: number, lastOffset: number, logAppendTimeMs: Int64): AppendResult {
   return { ok: true, baseOffset, lastOffset, logAppendTimeMs, logStartOffset };
 }
 

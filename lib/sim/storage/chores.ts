@@ -75,7 +75,7 @@ export class Chores extends Actor {
     const offset = this.draws.chance(0.1) ? end : start + this.draws.below(end - start + 1);
     model.requestedStart = Math.max(model.requestedStart, offset);
     this.#running++;
-    this.watch(node, partition.deleteRecords(offset, node.io.deadlines.in("deleteRecords", CHORE_MS)), (now) => {
+    this.watch(node, partition.advanceLogStart(offset, node.io.deadlines.in("deleteRecords", CHORE_MS)), (now) => {
       this.#settled(node);
       if (now < offset) throw new Violation(`${model.name}: the log starts at ${now}, although all records below ${offset} were deleted`);
       model.sawStart(now);

@@ -111,7 +111,7 @@ describe("ListOffsets", () => {
   ])("finds the %s", async (_name, timestamp, expected) => {
     const setup = broker();
     fill(setup, [10, 30, 90, 50]);
-    await setup.partition(ORDERS).deleteRecords(1, setup.deadline(1_000));
+    await setup.partition(ORDERS).advanceLogStart(1, setup.deadline(1_000));
     expect(await list(setup, [{ timestamp }])).toEqual([{ error: "NONE", partitionIndex: 0, ...expected }]);
   });
 

@@ -115,7 +115,7 @@ test.each<[string, Uint8Array | null, number]>([
   const setup = broker();
   setup.partition(ORDERS).append(batch(2, { producerId: 1, producerEpoch: 0, baseSequence: 0 }), unpooled, { internal: false });
   setup.storage.sync();
-  await setup.partition(ORDERS).deleteRecords(1, setup.deadline(1_000));
+  await setup.partition(ORDERS).advanceLogStart(1, setup.deadline(1_000));
   const row = rowOf(await produce.handle(request([{ records }]), setup.context(9)));
   expect(row.errorCode).not.toBe(0);
   expect(row).toMatchObject({ baseOffset: -1, logAppendTimeMs: -1, logStartOffset: expected });

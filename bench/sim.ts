@@ -27,6 +27,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   queues: null,
   transfer: null,
   bucket: null,
+  tiering: null,
 };
 const WARM_UP_SEED = 1_000_001;
 const seconds = Number(process.argv[2] ?? 20);

@@ -2,5 +2,5 @@
 export type { BucketLimits } from "./context.ts";
 export { BucketUnusable } from "./errors.ts";
 export { NodeBucket } from "./node_bucket.ts";
-export { readContents, verifyBucket } from "./objects/inspect.ts";
+export { readCatalog, readContents, verifyBucket } from "./objects/inspect.ts";
 export type * from "./types.ts";

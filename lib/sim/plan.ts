@@ -19,7 +19,8 @@ export type TierName =
   | "registry"
   | "queues"
   | "transfer"
-  | "bucket";
+  | "bucket"
+  | "tiering";
 
 export interface Plan {
   readonly tier: TierName;

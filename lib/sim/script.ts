@@ -92,6 +92,7 @@ const TIER_NAMES: readonly TierName[] = [
   "queues",
   "transfer",
   "bucket",
+  "tiering",
 ];
 
 /** The field names of the fault type with the given `Kind`, except `at` and `kind`. Used to type-check the `FAULTS` table. */

@@ -59,13 +59,21 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     return (await import("./transfer/tier.ts")).transferTier;
   },
   bucket: async () => {
-    const { loadBroker } = await import("./broker/tier.ts");
-    const { loadFormat } = await import("../formats/mod.ts");
-    await Promise.all([loadBroker(), loadFormat("AVRO"), import("../bucket/mod.ts")]);
+    await loadBrokerWithBucket();
     return (await import("./bucket/tier.ts")).bucketTier;
+  },
+  tiering: async () => {
+    await loadBrokerWithBucket();
+    return (await import("./bucket/tiering_tier.ts")).tieringTier;
   },
   metadata: async () => (await import("./metadata/tier.ts")).metadataTier,
   peers: async () => (await import("./peers/tier.ts")).peersTier,
   raft: async () => (await import("./raft/tier.ts")).raftTier,
   storage: async () => (await import("./storage/tier.ts")).storageTier,
 };
+
+async function loadBrokerWithBucket(): Promise<void> {
+  const { loadBroker } = await import("./broker/tier.ts");
+  const { loadFormat } = await import("../formats/mod.ts");
+  await Promise.all([loadBroker(), loadFormat("AVRO"), import("../bucket/mod.ts")]);
+}

@@ -1,6 +1,7 @@
 /** Shows what a bucket can restore, and checks its objects. Needs no cluster. */
 import type { Io, ObjectStore } from "../../io/mod.ts";
 import { crc32c } from "../../protocol/mod.ts";
+import type { Catalog } from "../catalog/catalog.ts";
 import { contentsOf, sizeOf } from "../catalog/contents.ts";
 import type { Pack } from "../catalog/types.ts";
 import { BucketUnusable, problemOf, SKIP_ADVICE } from "../errors.ts";
@@ -17,9 +18,14 @@ export const damagedManifest = (url: string, number: number): string =>
 
 /** Returns null if the bucket is empty. @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded} */
 export async function readContents(io: Io, objects: ObjectStore): Promise<BucketContents | null> {
+  return contentsOf(objects.url, await readCatalog(io, objects));
+}
+
+/** @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded} */
+export async function readCatalog(io: Io, objects: ObjectStore): Promise<Catalog> {
   const { catalog, damaged } = await loadCatalog(new Store(io, objects));
   if (damaged !== null) throw new BucketUnusable(damagedManifest(objects.url, damaged));
-  return contentsOf(objects.url, catalog);
+  return catalog;
 }
 
 /** Reads the latest manifests and all packs, and compares their checksums. The result has the reason if that is impossible. */

@@ -83,6 +83,7 @@ Seeds are only valid for the same version; scripts also work with later versions
           "queues",
           "transfer",
           "bucket",
+          "tiering",
           "all",
         ],
         default: "broker",

@@ -1,5 +1,5 @@
 /** The brokers of a simulation: one, or several that form a cluster. Each runs on its own machine with its own disk. */
-import type { RunningNode } from "../../node/mod.ts";
+import { rescue, type RunningNode } from "../../node/mod.ts";
 import type { MetadataDelta } from "../../state/mod.ts";
 import { damageLeft, FileDamage, type NodeWithDisk } from "../cluster/file_damage.ts";
 import { nextLevelMax, watchVersionLevel } from "../cluster/upgrades.ts";
@@ -14,7 +14,7 @@ import type { World } from "../world.ts";
 import { diskOptionsOf, FOUNDERS, settingsOf, targetedShareOf, tuningOf } from "./knobs.ts";
 import { nodeName } from "./names.ts";
 import { heldAfterStop } from "./resource_leak_check.ts";
-import { SupervisedNode } from "./supervised_node.ts";
+import { DIRECTORY, SupervisedNode } from "./supervised_node.ts";
 import { TargetedFaults } from "./targeted_faults.ts";
 
 interface SimulatedNode {
@@ -175,6 +175,19 @@ export class Nodes {
       supervised.membership = "removed";
       supervised.apply({ kind: "powerLoss", at: 0, node: 1, forMs: 0 });
     }
+  }
+
+  /** Takes the power from all nodes, rescues one (decision 36), and starts the others with empty disks. */
+  async rescue(survivor: number): Promise<void> {
+    const { machine } = this.#nodes[survivor - 1]!.supervised;
+    this.destroy();
+    await rescue(machine.start(), DIRECTORY);
+    machine.end("process");
+    for (const { supervised, disk } of this.#nodes) {
+      if (supervised.machine !== machine) disk.erase();
+      supervised.membership = "member";
+    }
+    this.heal();
   }
 
   /** Damages a file of a node. Does nothing if the node is not running. */

@@ -15,7 +15,7 @@ import { BUCKET_URL } from "./knobs.ts";
 import { ResourceLeakCheck } from "./resource_leak_check.ts";
 
 const REMOVED = /^(?:Cannot start: )?node \d+ was removed from the cluster/;
-const DIRECTORY = "data";
+export const DIRECTORY = "data";
 /** Shortest and longest pause before the broker is restarted. */
 const RESTART_MS_MIN = 20;
 const RESTART_MS_MAX = 1_000;

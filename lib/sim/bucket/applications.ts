@@ -11,15 +11,11 @@ import { schemaWith, send } from "../workloads/registry.ts";
 import { createTopic } from "../workloads/set_up.ts";
 import { valueOf as valueWith } from "../workloads/values.ts";
 import { GROUPS, keyOf, offsetOf, recordText, SHARE_GROUP } from "./content.ts";
-import { FRAGILE, type SentRecord, type Write } from "./ledger.ts";
+import type { SentRecord, Write } from "./ledger.ts";
 import type { Site } from "./site.ts";
+import { hasTiers, tierSettings } from "./tiered_topics.ts";
+import { AGE_MS, AGING, CONVERTED, EVENTS, FRAGILE, OPTIONAL, SWITCHED, TABLE, TRIMMED } from "./topics.ts";
 
-export const EVENTS = "events";
-const TABLE = "table";
-const TRIMMED = "trimmed";
-const OPTIONAL = "optional";
-/** Age of all records. It is above the default retention. */
-const AGE_MS = 8 * 86_400_000;
 const REQUEST_TIMEOUT_MS = 3_000;
 /** A request that took longer may have been repeated, and its first attempt may still arrive. */
 const PROMPT_MS = 500;
@@ -33,24 +29,34 @@ export const optionsOf = ({ context }: Client): ClientOptions => ({
   metadataMaxAgeMs: 1_000,
 });
 
-export const topicsOf = ({ context }: Client): readonly string[] =>
-  [EVENTS, TABLE, TRIMMED, OPTIONAL].concat(knob(context, "fragileReplicas") > 0 ? [FRAGILE] : []);
+export const topicsOf = (client: Client): readonly string[] => [
+  ...[EVENTS, TABLE, TRIMMED],
+  ...hasTiers(client) ? [AGING, CONVERTED, SWITCHED] : [OPTIONAL],
+  ...knob(client.context, "fragileReplicas") > 0 ? [FRAGILE] : [],
+];
 
 export async function createTopics(client: Client, site: Site): Promise<void> {
   const setting = (name: string) => String(knob(client.context, name));
+  const compacted = { "cleanup.policy": "compact", "delete.retention.ms": setting("tombstoneMs") };
   const configs: Record<string, Record<string, string>> = {
-    [TABLE]: { "cleanup.policy": "compact", "delete.retention.ms": setting("tombstoneMs") },
+    [TABLE]: compacted,
+    [CONVERTED]: compacted,
     [TRIMMED]: { "retention.bytes": setting("retentionBytes") },
     [FRAGILE]: { "min.insync.replicas": "1" },
   };
   const replicas = [1, 2].slice(0, Math.min(site.plan.nodes, knob(client.context, "fragileReplicas")));
   await Promise.all(
-    topicsOf(client).map((topic) => createTopic(client, topic, 2, configs[topic], topic === FRAGILE ? [replicas] : undefined)),
+    topicsOf(client).map((topic) => {
+      // Fewer partitions get longer histories.
+      const partitionCount = hasTiers(client) ? 1 : 2;
+      const settings = { ...configs[topic], ...tierSettings(client, topic) };
+      return createTopic(client, topic, partitionCount, settings, topic === FRAGILE ? [replicas] : undefined);
+    }),
   );
 }
 
 /** Runs `step` again and again, with pauses. */
-async function repeat(client: Client, pauses: number, step: () => Promise<unknown>): Promise<never> {
+export async function repeat(client: Client, pauses: number, step: () => Promise<unknown>): Promise<never> {
   for (;;) {
     await unlessFailed(step());
     await client.sleep(client.draws.between(0, 2 * pauses * knob(client.context, "pauseMs")));
@@ -73,10 +79,11 @@ export class Batch {
     this.#target = target;
     this.#topicId = site.idOf(target.topic);
     const batch = Array.from({ length: 1 + draws.below(5) }, () => context.nextRecordId());
+    const hasTombstones = [TABLE, CONVERTED].includes(target.topic);
     this.#records = batch.map((id) => ({
       ...target,
       key: `k${target.partition}.${draws.below(knob(context, "keys"))}`,
-      value: target.topic === TABLE && draws.chance(knob(context, "tombstoneShare")) ? null : valueWith(id, draws.skewed(10, 300)),
+      value: hasTombstones && draws.chance(knob(context, "tombstoneShare")) ? null : valueWith(id, draws.skewed(10, 300)),
       timestamp: Math.round(FIRST_WALL_MS - AGE_MS + world.now),
       headers: { id },
     }));
@@ -126,7 +133,7 @@ export function produce(client: Client, site: Site, kind: "plain" | "idempotent"
   const admin = openAdmin(io, optionsOf(client));
   const group = GROUPS[kind === "plain" ? 0 : 1];
   return repeat(client, 1, async () => {
-    const target = anyPartition(client, site, [TABLE, ...topicsOf(client)]);
+    const target = anyPartition(client, site, [hasTiers(client) ? CONVERTED : TABLE, ...topicsOf(client)]);
     const batch = new Batch(client, site, target, kind);
     const offset = await batch.send(producer);
     batch.acknowledge();
@@ -142,6 +149,7 @@ export function produce(client: Client, site: Site, kind: "plain" | "idempotent"
 export function transact(client: Client, site: Site, index: number): Promise<never> {
   const { io, draws, context } = client;
   const options = { ...optionsOf(client), transactionalId: `writer${index}`, transactionTimeoutMs: 3_000, deliveryTimeoutMs: 5_000 };
+  const topics = hasTiers(client) ? [EVENTS, TRIMMED, CONVERTED, SWITCHED] : [EVENTS, TABLE, TRIMMED, OPTIONAL];
   const transaction = (producer: ProducerApi) => {
     const batches: Batch[] = [];
     let acknowledgeOffset = (): void => {};
@@ -152,7 +160,7 @@ export function transact(client: Client, site: Site, index: number): Promise<nev
       if (index === 0) await open.commitOffsets({ groupId: GROUPS[2] }, [{ ...target, offset, metadata }]);
       for (let count = draws.below(3); count > 0; count--) {
         await client.sleep(draws.skewed(1, knob(context, "openMs")));
-        batches.push(new Batch(client, site, anyPartition(client, site, [EVENTS, TABLE, TRIMMED, OPTIONAL]), "transactional"));
+        batches.push(new Batch(client, site, anyPartition(client, site, topics), "transactional"));
         await batches.at(-1)!.send(open);
       }
       if (draws.chance(0.3)) throw new Aborted();
@@ -223,6 +231,8 @@ export async function deleteRecords(client: Client, site: Site, admin: AdminApi,
   const topicId = site.idOf(target.topic);
   const end = valueOf<number | null>((await admin.listOffsets([{ ...target, position: "latest" }]))[0])!;
   const offset = Math.max(0, end - client.draws.pick([0, 1, 3, 10, 30]));
+  const current = site.topics.find(({ name }) => name === target.topic);
+  if (current !== undefined) site.ledger.allowStart(keyOf({ topicId: current.topicId, ...target }), offset);
   valueOf<number>((await admin.deleteRecords([{ ...target, offset }]))[0]);
   if (topicId !== undefined) site.ledger.deletions.push({ key: keyOf({ topicId, ...target }), offset, ackedAt: client.world.now });
   return offset;
@@ -250,4 +260,17 @@ export async function electIfLeaderless(client: Client, site: Site): Promise<voi
   await using admin = openAdmin(client.io, optionsOf(client));
   const [outcome] = await admin.electLeaders([{ topic: FRAGILE, partition: 0 }], { isUnclean: true });
   if (outcome?.ok) client.context.count("uncleanElections");
+}
+
+/** Holds unclean elections until all partitions have a leader. */
+export async function electAll(client: Client, site: Site): Promise<void> {
+  await using admin = openAdmin(client.io, optionsOf(client));
+  for (;; await client.sleep(PROMPT_MS)) {
+    const all = site.topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partition, leader }) => ({ topic, partition, leader }))
+    );
+    const leaderless = all.filter(({ leader }) => leader < 0);
+    if (leaderless.length === 0) return;
+    await unlessFailed(admin.electLeaders(leaderless, { isUnclean: true }));
+  }
 }

@@ -7,6 +7,7 @@ import type { Client } from "../workloads/client.ts";
 import { patientOptions } from "../workloads/knobs.ts";
 import { send } from "../workloads/registry.ts";
 import { partitionsOf } from "../workloads/set_up.ts";
+import { CONVERTED, EVENTS } from "./topics.ts";
 
 export const GROUPS = ["group0", "group1", "group2"] as const;
 export const SHARE_GROUP = "workers";
@@ -56,6 +57,8 @@ export function factsOf(image: MetadataImage): Map<string, string> {
     if (isInternal(name) || restore?.source) continue;
     facts.set(`id of ${name}`, topicId).set(`partitions of ${topicId}`, String(partitions.length));
     for (const [setting, value] of configs) facts.set(settingOf(topicId, setting), value);
+    // A restore adds this setting to a topic that was tiered by the default of the cluster.
+    if (name === EVENTS) facts.delete(settingOf(topicId, "remote.storage.enable"));
   }
   for (const group of image.configured("group")) {
     for (const [setting, value] of image.configs("group", group)) facts.set(settingOf(group, setting), value);
@@ -107,7 +110,7 @@ export async function readTopics(client: Client, admin: AdminApi, names: readonl
   for (const topic of names) {
     const { topicId, partitions } = valueOf((await admin.describeTopics([topic])).get(topic));
     const settings = valueOf((await admin.describeConfigs([{ type: "topic", name: topic }]))[0]);
-    const isCompacted = settings.some(({ name, value }) => name === "cleanup.policy" && value === "compact");
+    const isCompacted = topic === CONVERTED || settings.some(({ name, value }) => name === "cleanup.policy" && value === "compact");
     const all = partitionsOf(topic, partitions.length);
     const offsets = async (position: "earliest" | "latest") =>
       (await admin.listOffsets(all.map((one) => ({ ...one, position })))).map((row) => valueOf<number | null>(row)!);
@@ -134,7 +137,7 @@ export async function readTopics(client: Client, admin: AdminApi, names: readonl
   return found.map((one, at) => ({ ...one, start: Math.max(one.start, valueOf<number | null>(starts[at])!) }));
 }
 
-function storedOf({ offset, key, value, timestamp, headers }: IncomingRecord): StoredRecord {
+export function storedOf({ offset, key, value, timestamp, headers }: IncomingRecord): StoredRecord {
   const text = (bytes: Uint8Array | null) => bytes && new TextDecoder().decode(bytes);
   const id = headers.map(({ value }) => text(value)).join();
   return { offset, id, key: text(key)!, isTombstone: value === null, text: recordText(text(key), text(value), timestamp, id) };
@@ -142,6 +145,8 @@ function storedOf({ offset, key, value, timestamp, headers }: IncomingRecord): S
 
 export const recordText = (key: string | null, value: string | null, timestamp: unknown, id: string): string =>
   `${id} ${key}=${value} of ${timestamp}`;
+
+export const timeOf = ({ text }: Pick<StoredRecord, "text">): number => Number(text.slice(text.lastIndexOf(" ")));
 
 export const latestByKey = (records: readonly StoredRecord[]): ReadonlyMap<string, StoredRecord> =>
   new Map(records.map((record) => [record.key, record]));

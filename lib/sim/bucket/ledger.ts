@@ -3,9 +3,7 @@
  * before the *claim*: the latest time up to which a node has reported the bucket as complete.
  */
 import { type Content, type Facts, keyOf, latestByKey, type PartitionContent, settingOf, type StoredRecord } from "./content.ts";
-
-/** Unclean elections may take records from this topic. */
-export const FRAGILE = "fragile";
+import { FRAGILE } from "./topics.ts";
 
 export interface SentRecord extends Omit<StoredRecord, "offset"> {
   /** Ids of the records that may be in the same batch. */
@@ -16,6 +14,8 @@ export interface SentRecord extends Omit<StoredRecord, "offset"> {
   /** Null until the record, or its transaction, is acknowledged. */
   place: { readonly key: string; readonly offset: number; readonly ackedAt: number } | null;
 }
+
+export type PlacedRecord = SentRecord & { readonly place: NonNullable<SentRecord["place"]> };
 
 /** A change of a fact. */
 export interface Write {
@@ -29,10 +29,19 @@ export interface Write {
 
 const ALWAYS = { sentAt: -1, ackedAt: -1, settledAt: -1 };
 
+export function raise(offsets: Map<string, number>, key: string, offset: number): void {
+  offsets.set(key, Math.max(offsets.get(key) ?? 0, offset));
+}
+
 export class Ledger {
   readonly records = new Map<string, SentRecord>();
   /** The highest log start that a replica has had, by partition. */
   readonly highestStarts = new Map<string, number>();
+  readonly highestLocalStarts = new Map<string, number>();
+  /** The highest log start for which there is a reason, by partition. */
+  readonly allowedStarts = new Map<string, number>();
+  /** The records that the bucket has had while their partition was tiered. Only a deletion may remove them. */
+  readonly tiered = new Set<SentRecord>();
   /** The confirmed DeleteRecords requests. */
   readonly deletions: { readonly key: string; readonly offset: number; readonly ackedAt: number }[] = [];
   readonly #writes = new Map<string, Write[]>();
@@ -41,6 +50,7 @@ export class Ledger {
   /** Adds what a restore has brought into the cluster. */
   adopt({ partitions, facts }: Content, ackedAt: number): void {
     for (const one of partitions) {
+      this.allowStart(keyOf(one), one.start);
       const batch = one.records.map(({ id }) => id);
       for (const record of one.records) {
         const place = { key: keyOf(one), offset: record.offset, ackedAt };
@@ -50,6 +60,15 @@ export class Ledger {
       }
     }
     for (const [subject, value] of facts) this.write(subject, { value, sentAt: -0.5, ackedAt, settledAt: 0 });
+  }
+
+  allowStart(key: string, offset: number): void {
+    raise(this.allowedStarts, key, offset);
+  }
+
+  /** Returns the acknowledged records of a partition. */
+  recordsOf(key: string): readonly PlacedRecord[] {
+    return [...this.records.values()].filter((record): record is PlacedRecord => record.place?.key === key);
   }
 
   write(subject: string, write: Write): Write {
@@ -81,7 +100,7 @@ export class Ledger {
     }
     for (const one of content.partitions) {
       const mayBeLeftOut = this.valuesSince(settingOf(one.topicId, "bucket.enable"), claim).includes("false");
-      const problem = this.#strayRecord(one) ??
+      const problem = this.strayRecord(one) ?? this.#missingTiered(one) ??
         (mayBeLeftOut || one.topic === FRAGILE ? null : this.#wrongStart(one, claim) ?? this.missingRecord(one, keyOf(one), claim));
       if (problem !== null) return `${one.topic}-${one.partition} (${one.start} to ${one.end}) ${problem}`;
     }
@@ -90,7 +109,7 @@ export class Ledger {
 
   /** Like `problemOf`, for a restore that has left out damaged objects. */
   problemOfSalvage({ partitions }: Content): string | null {
-    return partitions.map((one) => this.#strayRecord(one)).find((problem) => problem !== null) ?? null;
+    return partitions.map((one) => this.strayRecord(one)).find((problem) => problem !== null) ?? null;
   }
 
   #problemOfFact({ facts, partitions }: Content, subject: string, claim: number): string | null {
@@ -107,7 +126,15 @@ export class Ledger {
       : `the ${subject} is ${found}, not ${allowed.map(String).join(" or ")}`;
   }
 
-  #strayRecord({ records }: PartitionContent): string | null {
+  #missingTiered(one: PartitionContent): string | null {
+    const [start, ids] = [this.highestStarts.get(keyOf(one)) ?? 0, new Set(one.records.map(({ id }) => id))];
+    const missing = this.recordsOf(keyOf(one)).find((record) =>
+      this.tiered.has(record) && record.place.offset >= start && !ids.has(record.id)
+    );
+    return missing === undefined ? null : `lacks the tiered record ${missing.id} at offset ${missing.place.offset}`;
+  }
+
+  strayRecord({ records }: Pick<PartitionContent, "records">): string | null {
     const seen = new Set<string>();
     for (const { id, text, offset } of records) {
       const sent = this.records.get(id);

@@ -1,9 +1,10 @@
 /** Searches the bytes of all objects for records that must be gone, and for records that must stay. */
 import type { BucketContents } from "../../bucket/mod.ts";
 import { type Content, keyOf, settingOf } from "./content.ts";
-import { FRAGILE, type Ledger } from "./ledger.ts";
+import type { Ledger } from "./ledger.ts";
 import type { Site } from "./site.ts";
 import type { SimStore } from "./store.ts";
+import { FRAGILE } from "./topics.ts";
 
 const RECORD_ID = /~[0-9a-z]{7}~/g;
 

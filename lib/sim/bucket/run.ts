@@ -1,5 +1,5 @@
 /**
- * One run of the tier `bucket`:
+ * One run of the tier `bucket` or `tiering`:
  * 1. A cluster works while it and the store have faults.
  * 2. In half of the runs the faults end, and the bucket must become complete, clean and idle.
  * 3. The cluster is destroyed, or keeps running and must be fenced. A new cluster restores the bucket, and is compared with the old one.
@@ -19,11 +19,15 @@ import type { Draws } from "../random.ts";
 import { type Client, runClient } from "../workloads/client.ts";
 import { workloadOf } from "../workloads/mod.ts";
 import { stackOf, Violation, World } from "../world.ts";
-import { administer, Batch, createTopics, elect, electIfLeaderless, EVENTS, optionsOf, produce, transact, work } from "./applications.ts";
+import { administer, Batch, createTopics, elect, electAll, electIfLeaderless, optionsOf, produce, transact, work } from "./applications.ts";
 import { type Content, differenceOf, readContent } from "./content.ts";
+import { readAllHistory, readHistory } from "./historian.ts";
 import { leftoverOf, orphansOf, unprotectedLossOf } from "./leftovers.ts";
 import { appliesTo, type Shared, Site } from "./site.ts";
 import { isChange, SimStore } from "./store.ts";
+import { TierChecks } from "./tier_checks.ts";
+import { switchTiering } from "./tiered_topics.ts";
+import { AGING, EVENTS } from "./topics.ts";
 import { ask, checkUndo, makeMistakes, type Undo } from "./undo.ts";
 
 /** An undo time that does not end within a run. */
@@ -48,6 +52,7 @@ export class BucketRun {
   readonly #counts: Record<string, number> = {};
   /** The restores of single topics on the current site that are not checked yet. */
   #undos = new Set<Undo>();
+  #tierChecks: TierChecks | null = null;
   #recordCount = 0;
   #clientCount = 0;
 
@@ -87,6 +92,9 @@ export class BucketRun {
   get #hasDamage(): boolean {
     return this.#is("damages") || this.#is("salvages");
   }
+  get #hasTiers(): boolean {
+    return this.#plan.tier === "tiering";
+  }
   get #lagMs(): number {
     return this.#plan.knobs["bucket.lag.ms"]!;
   }
@@ -100,6 +108,7 @@ export class BucketRun {
       this.#store.heal();
       this.#until("The first copy", () => first.claim > 0);
     }
+    if (this.#is("rescues")) return this.#rescue(first);
     let last = this.#is("salvages")
       ? this.#salvage(first)
       : this.#replace(first, this.#is("isQuiet"), this.#is("keepsOld"), this.#knob("restoredNodes"));
@@ -133,6 +142,7 @@ export class BucketRun {
     const start = (name: string, count: number, body: (client: Client, index: number) => Promise<unknown>) => {
       for (let index = 0; index < count; index++) this.#background(this.#client(site, name, (client) => body(client, index)));
     };
+    if (this.#hasTiers) this.#tierChecks = new TierChecks(this.#world, site, this.#store, this.#is("hasExactClocks"));
     site.inject(faults);
     this.#disturbStore(site, forMs);
     for (let count = this.#is("salvages") ? 0 : this.#draws.below(1 + this.#knob("damages")); count > 0; count--) {
@@ -145,6 +155,8 @@ export class BucketRun {
       start("worker", this.#knob("workers"), work);
       start("administrator", 1, (client) => administer(client, site));
       start("operator", this.#hasDamage ? 0 : this.#knob("operators"), (client) => makeMistakes(client, site, undos));
+      start("switcher", this.#hasTiers ? 1 : 0, switchTiering);
+      start("historian", this.#knob("historians"), (client) => readHistory(client, site));
       start("elector", Math.min(1, this.#knob("fragileReplicas")), (client) => elect(client, site));
     });
     for (const plan of others) this.#background(workloadOf(plan.kind).run(site.contextFor(plan)));
@@ -170,6 +182,7 @@ export class BucketRun {
   /** Ends a site, and returns the checked site that has restored it. */
   #replace(old: Site, isQuiet: boolean, keepsOld: boolean, nodes: number): Site {
     const source = isQuiet ? this.#calmDown(old) : null;
+    this.#tierChecks?.stop();
     if (!keepsOld) old.destroy();
     if (this.#is("hasDrill") && (isQuiet || !keepsOld)) {
       const requestCount = this.#store.requests.length;
@@ -191,6 +204,28 @@ export class BucketRun {
       this.#shared.count("fenced");
     }
     return site;
+  }
+
+  /** Destroys all nodes but one, which has been down for a while. The rescued cluster must have all tiered records. */
+  #rescue(site: Site): void {
+    const survivor = 1 + this.#draws.below(site.plan.nodes);
+    site.heal();
+    this.#store.heal();
+    this.#until("The end of the faults", () => site.nodes.areServing);
+    const behindMs = this.#draws.between(0, SECOND_WORK_MS + 2 * this.#lagMs);
+    site.inject([{ kind: "kill", node: survivor, at: 0, forMs: 2 * behindMs }]);
+    this.#pass(behindMs);
+    site.stopClients();
+    this.#tierChecks!.stop();
+    site.isRescued = true;
+    this.#await("The rescue", site.nodes.rescue(survivor));
+    this.#until("The start after the rescue", () => site.nodes.areServing);
+    this.#tierChecks = new TierChecks(this.#world, site, this.#store, this.#is("hasExactClocks"));
+    this.#run(site, "Electing leaders", (client) => electAll(client, site));
+    this.#write(site);
+    this.#pass(3 * this.#lagMs);
+    this.#run(site, "Reading the history", (client) => readAllHistory(client, site));
+    this.#shared.count("rescued");
   }
 
   /** Destroys a site and some packs, and returns the site that has restored the rest. */
@@ -238,6 +273,8 @@ export class BucketRun {
     site.stopClients();
     site.heal();
     this.#store.heal();
+    // The bucket has the only copy of tiered records.
+    if (this.#hasTiers) this.#store.mend();
     if (this.#is("probesOutage")) {
       this.#readCopied(site);
       this.#store.interrupt(this.#draws.pick(["silent", "denied"] as const), Infinity);
@@ -247,12 +284,19 @@ export class BucketRun {
     this.#store.heal();
     for (const undo of this.#undos) this.#run(site, `Restoring ${undo.as}`, (client) => checkUndo(client, site, undo, this.#undos));
     if (this.#hasDamage) this.#damageAndRepair(site);
+    if (this.#hasTiers && this.#is("hasExactClocks")) this.#awaitRetention(site);
     let content = this.#readCopied(site);
     const undoMs = this.#plan.knobs["bucket.undo.ms"]!;
     if (undoMs < LONG_UNDO_MS && this.#is("hasExactClocks")) content = this.#checkExpiry(site, content, undoMs);
     if (!this.#is("fragileReplicas") && this.#status(site).health.lostTopicCount > 0) throw new Violation("lost records: a false alarm");
     if (undoMs === LONG_UNDO_MS) this.#awaitIdleness();
     return content;
+  }
+
+  #awaitRetention(site: Site): void {
+    const logs = () => site.nodes.running.flatMap(({ services }) => services.partitions.byName(AGING, 0) ?? []);
+    if (site.image.topics.get(AGING)!.restore?.isUnconfirmed) return;
+    this.#until("Retention", () => logs().every(({ logStartOffset, highWatermark }) => logStartOffset === highWatermark));
   }
 
   #awaitIdleness(): void {
@@ -287,7 +331,8 @@ export class BucketRun {
 
   #damageAndRepair(site: Site): void {
     this.#readCopied(site);
-    for (let count = this.#draws.below(1 + this.#knob("damages")); count > 0; count--) this.#damage(["packs/", "manifests/"]);
+    const countMax = this.#hasTiers ? 0 : this.#knob("damages");
+    for (let count = this.#draws.below(1 + countMax); count > 0; count--) this.#damage(["packs/", "manifests/"]);
     if (this.#draws.chance(0.3)) this.#until("A restart", site.nodes.restart(["stop", "kill"]));
     this.#readCopied(site);
     this.#call(site, "verify", (bucket, deadline) => bucket.verify(deadline));

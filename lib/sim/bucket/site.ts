@@ -2,7 +2,7 @@
 import type { Bucket } from "../../bucket/mod.ts";
 import type { RunningNode } from "../../node/mod.ts";
 import type { Partition } from "../../replication/mod.ts";
-import type { MetadataImage } from "../../state/mod.ts";
+import { isTiered, type MetadataImage, type TopicImage } from "../../state/mod.ts";
 import { networkOptionsOf } from "../broker/knobs.ts";
 import { clientName, nodeName, PORT } from "../broker/names.ts";
 import { Nodes } from "../broker/nodes.ts";
@@ -15,7 +15,7 @@ import type { DiskFault, Fault, Plan, ProcessFault, WorkloadPlan } from "../plan
 import type { WorkloadContext } from "../workloads/types.ts";
 import type { World } from "../world.ts";
 import { factsOf, keyOf } from "./content.ts";
-import { Ledger } from "./ledger.ts";
+import { Ledger, raise } from "./ledger.ts";
 
 /** Interval at which the site notes the claims and log starts of its nodes. */
 const SAMPLE_MS = 50;
@@ -40,6 +40,9 @@ export class Site {
   readonly checks: ClusterChecks;
   /** The claim when the first fault began that may take records from the fragile topic. */
   claimAtLoss: number | null = null;
+  /** The topics in the newest metadata, even while no node runs. */
+  topics: readonly TopicImage[] = [];
+  isRescued = false;
   readonly #shared: Shared;
   readonly #world: World;
   readonly #network: Network;
@@ -65,7 +68,7 @@ export class Site {
 
   /** The latest time up to which a node has reported the bucket as complete. */
   get claim(): number {
-    this.#sample();
+    this.sample();
     return this.#claim;
   }
   /** The newest metadata of a running node. */
@@ -80,6 +83,11 @@ export class Site {
   idOf(topic: string): string | undefined {
     const ids = new Set(this.nodes.running.map(({ controller }) => controller.image.topics.get(topic)?.topicId));
     return ids.size === 1 ? [...ids][0] : undefined;
+  }
+
+  highestStart(key: string): number {
+    this.sample();
+    return this.ledger.highestStarts.get(key) ?? 0;
   }
 
   /** Schedules faults, whose times count from now. */
@@ -101,7 +109,7 @@ export class Site {
 
   /** Takes the power from all machines for ever. */
   destroy(): void {
-    this.#sample();
+    this.sample();
     this.#round++;
     this.stopClients();
     this.nodes.destroy();
@@ -139,20 +147,35 @@ export class Site {
       for (const partition of node.services.partitions.all()) this.#partitions.add(partition);
       if (image.index <= this.#metadataIndex) return;
       this.#metadataIndex = image.index;
+      this.#noteTopics([...image.topics.values()]);
       this.ledger.noteMetadata(factsOf(image), this.#world.now);
     };
     note(node.controller.image);
     node.controller.onApplied((_, image) => note(image));
   }
 
+  #noteTopics(topics: readonly TopicImage[]): void {
+    const { ledger } = this;
+    this.topics = topics;
+    const tiered = new Set<string>();
+    for (const { topicId, tiers = [] } of topics) {
+      for (const [partition, tier] of tiers) {
+        raise(ledger.highestStarts, keyOf({ topicId, partition }), tier.startOffset);
+        if (isTiered(tier)) tiered.add(keyOf({ topicId, partition }));
+      }
+    }
+    for (const record of ledger.tiered) if (!tiered.has(record.place!.key)) ledger.tiered.delete(record);
+  }
+
   #sampleRegularly(): void {
     this.#world.after(SAMPLE_MS, "site.sample", null, () => {
-      this.#sample();
+      this.sample();
       if (this.nodes.machines.length > 0) this.#sampleRegularly();
     });
   }
 
-  #sample(): void {
+  /** Notes the claims and the log starts of the nodes. */
+  sample(): void {
     for (const node of this.nodes.running) {
       for (const partition of node.services.partitions.all()) this.#partitions.add(partition);
       // Only the progress of a controller counts. Other nodes count from their start, or from the arrival of a report that may be late.
@@ -163,7 +186,11 @@ export class Site {
       if (counts && claim > before + 1) this.#claim = Math.max(this.#claim, claim);
     }
     // The partitions of processes that have ended still show their last state.
-    const { highestStarts } = this.ledger;
-    for (const one of this.#partitions) highestStarts.set(keyOf(one), Math.max(highestStarts.get(keyOf(one)) ?? 0, one.logStartOffset));
+    for (const one of this.#partitions) {
+      // The log of a restored topic skips the tiered records before it learns its start.
+      if (one.settings.isFilling) continue;
+      raise(this.ledger.highestStarts, keyOf(one), one.logStartOffset);
+      raise(this.ledger.highestLocalStarts, keyOf(one), one.localStartOffset);
+    }
   }
 }

@@ -50,6 +50,10 @@ export class SimStore {
   readonly behavior: StoreBehavior = { delayMsMax: 20, pageObjects: 1_000, lateMsMax: 5_000, hangMsMax: Infinity, ...NO_FAULTS };
   /** All requests that were sent, in order. */
   readonly requests: StoreRequest[] = [];
+  /** Rises with each new manifest and each deletion. */
+  version = 0;
+  /** The former content of the damaged objects. */
+  readonly #originals = new Map<string, Uint8Array>();
   readonly #world: World;
   readonly #draws: Draws;
   #outages: { readonly kind: Outage; readonly until: number; readonly machine: string | null }[] = [];
@@ -75,11 +79,23 @@ export class SimStore {
 
   /** Flips a bit of an object, cuts off its end, or removes it. */
   damage(key: string, how: "flip" | "truncate" | "remove"): void {
+    if (!this.#originals.has(key)) this.#originals.set(key, this.objects.get(key)!);
     const bytes = this.objects.get(key)!.slice();
     const at = this.#draws.below(bytes.length);
     if (how === "remove") return void this.objects.delete(key);
     bytes[at]! ^= 1 << this.#draws.below(8);
     this.objects.set(key, how === "flip" ? bytes : bytes.subarray(0, at));
+  }
+
+  /** Returns the objects as they would be without damage. */
+  undamaged(): ReadonlyMap<string, Uint8Array> {
+    return new Map([...this.objects, ...this.#originals]);
+  }
+
+  /** Brings the damaged objects back, as an operator does from their older versions. */
+  mend(): void {
+    for (const [key, bytes] of this.#originals) this.objects.set(key, bytes);
+    this.#originals.clear();
   }
 
   /** Ends all outages and failures. Damage stays, and late requests still arrive. */
@@ -101,7 +117,10 @@ export class SimStore {
       );
     };
     // The bytes are copied when they arrive, so that a caller which changes them too early damages the object.
-    const write = (key: string, bytes: Uint8Array) => void objects.set(key, new Uint8Array(bytes));
+    const write = (key: string, bytes: Uint8Array) => {
+      objects.set(key, new Uint8Array(bytes));
+      this.#originals.delete(key);
+    };
     return {
       url,
       close: () => calls.close(),
@@ -110,17 +129,19 @@ export class SimStore {
         call("create", key, deadline, () => {
           if (objects.has(key)) return false;
           write(key, bytes);
+          this.version++;
           return true;
         }),
       get: (key, deadline, range) =>
         call("get", key, deadline, () => objects.get(key)?.slice(range?.position, range && range.position + range.bytes) ?? null),
-      list: (prefix, after, deadline) => call("list", prefix, deadline, () => this.#page(prefix, after)),
+      list: (prefix, after, deadline) => call("list", prefix, deadline, () => pageOf(objects, prefix, after, this.behavior.pageObjects)),
       delete: async (keys, deadline) => {
         // The keys of one call disappear independently of each other.
         await Promise.all(
           this.#split(keys).map((part) =>
             call("delete", part[0]!, deadline, () => {
-              for (const key of part) objects.delete(key);
+              for (const key of part) for (const all of [objects, this.#originals]) all.delete(key);
+              this.version++;
             })
           ),
         );
@@ -131,12 +152,6 @@ export class SimStore {
   #split(keys: readonly string[]): readonly (readonly string[])[] {
     const size = this.behavior.pageObjects;
     return Array.from({ length: Math.ceil(keys.length / size) }, (_, at) => keys.slice(at * size, (at + 1) * size));
-  }
-
-  #page(prefix: string, after: string): Awaited<ReturnType<ObjectStore["list"]>> {
-    const keys = [...this.objects.keys()].filter((key) => key.startsWith(prefix) && key > after).sort();
-    const objects = keys.slice(0, this.behavior.pageObjects).map((key) => ({ key, bytes: this.objects.get(key)!.length }));
-    return { objects, hasMore: objects.length < keys.length };
   }
 
   #send<T>(caller: Owner, request: StoreRequest, effect: () => T, resolver: Resolver<T>): void {
@@ -173,4 +188,20 @@ export class SimStore {
       (machine === null || machine === request.machine.name) && (kind !== "readOnly" || isChange(request));
     return this.#outages.find(({ kind, machine }) => applies(kind, machine))?.kind ?? null;
   }
+}
+
+function pageOf(all: ReadonlyMap<string, Uint8Array>, prefix: string, after: string, countMax: number) {
+  const keys = [...all.keys()].filter((key) => key.startsWith(prefix) && key > after).sort();
+  const objects = keys.slice(0, countMax).map((key) => ({ key, bytes: all.get(key)!.length }));
+  return { objects, hasMore: objects.length < keys.length };
+}
+
+/** Returns a store that can only be read, and answers at once. */
+export function frozenStore(url: string, objects: ReadonlyMap<string, Uint8Array>): ObjectStore {
+  const refuse = () => Promise.reject(new Error("This store can only be read"));
+  return {
+    ...{ url, put: refuse, create: refuse, delete: refuse, close() {} },
+    get: (key, _, range) => Promise.resolve(objects.get(key)?.slice(range?.position, range && range.position + range.bytes) ?? null),
+    list: (prefix, after) => Promise.resolve(pageOf(objects, prefix, after, Infinity)),
+  };
 }

@@ -11,6 +11,7 @@ import { createTopic } from "../workloads/set_up.ts";
 import { Batch, deleteRecords, optionsOf } from "./applications.ts";
 import { keyOf, readTopics } from "./content.ts";
 import type { Site } from "./site.ts";
+import { tierSettings } from "./tiered_topics.ts";
 
 const CALL_MS = 3_000;
 const POLL_MS = 100;
@@ -55,7 +56,7 @@ export async function makeMistakes(client: Client, site: Site, undos: Set<Undo>)
 async function makeMistake(client: Client, site: Site, admin: AdminApi, names: { topic: string; as: string }, undos: Set<Undo>) {
   const { io, context, draws, world } = client;
   const { topic, as } = names;
-  await createTopic(client, topic, 2, { "retention.ms": "-1" });
+  await createTopic(client, topic, 2, { "retention.ms": "-1", ...tierSettings(client, topic, true) });
   await using producer = openProducer(io, { ...optionsOf(client), deliveryTimeoutMs: 5_000 });
   for (let count = 1 + draws.below(6); count > 0; count--) {
     const batch = new Batch(client, site, { topic, partition: draws.below(2) }, "idempotent");

@@ -40,7 +40,7 @@ export async function differenceInRecords(
   const isCommitted = isolation === "read_committed";
   const sizes = () => replicas.map(({ log }) => log.sizeBytes).join();
   const sizesBefore = sizes();
-  const highestStart = () => Math.max(...replicas.map(({ log }) => log.logStartOffset));
+  const highestStart = () => Math.max(...replicas.map(({ log }) => Math.max(log.logStartOffset, log.localStartOffset)));
   const from = highestStart();
   const blocked = replicas.find(({ log }) => isCommitted && log.lastStableOffset < log.highWatermark);
   if (blocked !== undefined) {

@@ -28,6 +28,7 @@ const LISTS = [
   "queues",
   "transfer",
   "bucket",
+  "tiering",
   "balance",
   "nodes",
   "voters",

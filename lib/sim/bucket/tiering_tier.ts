@@ -1,0 +1,59 @@
+/** The runs of the tier `bucket` with tiered storage: records leave the disks soon after their upload, and are read through tiny caches. */
+import type { Fault, Plan, Tier } from "../plan.ts";
+import { Draws } from "../random.ts";
+import { atLeastOne, type Knobs } from "../workloads/knobs.ts";
+import { bucketTier } from "./tier.ts";
+import { BEGINNINGS } from "./tiered_topics.ts";
+
+/** With this reserve, a simulated disk is always short of space, but never full. */
+const LARGE_RESERVE_BYTES = 15 * 1024 ** 3;
+
+export const tieringTier: Tier = {
+  name: "tiering",
+
+  plan(seed: number): Plan {
+    const draws = new Draws(seed, "plan/tiering");
+    const base = bucketTier.plan(seed);
+    const [own, ...others] = base.workloads;
+    const limit = draws.pick(["bytes", "bytes", "time", "space"] as const);
+    const has = (...kinds: Fault["kind"][]) => base.faults.some(({ kind }) => kinds.includes(kind));
+    const hasWholeDisks = base.nodes > 1 && !has("newDisk", "damage");
+    const alternates = hasWholeDisks && draws.chance(0.3);
+    const retentionMs = atLeastOne(draws.between(500, 4_000));
+    const knobs = {
+      ...own!.knobs,
+      beginning: draws.below(BEGINNINGS.length),
+      localBytes: limit === "bytes" ? Math.floor(draws.skewed(1, own!.knobs["retentionBytes"]!)) : -2,
+      localMs: limit === "time" ? Math.floor(draws.skewed(1, retentionMs)) : -2,
+      retentionMs,
+      switchMs: draws.skewed(400, 2_000),
+      historians: 1 + draws.below(2),
+      // Damaged packs have the only copy of tiered records, so their readers would wait.
+      salvages: 0,
+      ...alternates && { fragileReplicas: 2 },
+      ...hasWholeDisks && draws.chance(0.25) && { rescues: 1, damages: 0 },
+    };
+    return {
+      ...base,
+      tier: "tiering",
+      knobs: { ...base.knobs, ...drawSettings(draws, limit === "space") },
+      workloads: [{ ...own!, knobs }, ...others],
+      faults: [...base.faults, ...alternates ? alternateCrashes(draws, base.horizonMs) : []].sort((a, b) => a.at - b.at),
+    };
+  },
+
+  run: bucketTier.run,
+};
+
+const drawSettings = (draws: Draws, isShortOfSpace: boolean): Knobs => ({
+  "bucket.blockBytes": atLeastOne(draws.skewed(100, 5_000)),
+  "bucket.cacheBytes": atLeastOne(draws.skewed(5_000, 500_000)),
+  "bucket.mergeCount": atLeastOne(draws.skewed(2, 8)),
+  ...isShortOfSpace && { "log.min.free.bytes": LARGE_RESERVE_BYTES, "storage.spaceCheckMs": 500 },
+});
+
+/** One replica of the fragile topic returns when the other one crashes, so that the unclean leader is behind the bucket. */
+function alternateCrashes(draws: Draws, horizonMs: number): readonly Fault[] {
+  const [at, forMs] = [Math.round(draws.between(0.2, 0.4) * horizonMs), Math.round(0.4 * horizonMs)];
+  return [{ kind: "kill", node: 2, at, forMs }, { kind: "kill", node: 1, at: at + forMs, forMs }];
+}

@@ -142,3 +142,11 @@ test("the tier bucket restores a quiet and a busy cluster, and violates no invar
     expect([name, results.some(({ counts }) => name in counts)]).toEqual([name, true]);
   }
 }, 60_000);
+
+test("the tier tiering evicts, merges and reads old records, rescues a cluster, and violates no invariant", async () => {
+  const tiering = await TIERS.tiering!();
+  const results = [8, 14].map((seed) => tiering.run(tiering.plan(seed)));
+  expect(results.map(({ violation }) => violation)).toEqual([null, null]);
+  const reached = results.flatMap(({ counts, coverage }) => [...Object.keys(counts), ...Object.keys(coverage)]);
+  expect(reached).toEqual(expect.arrayContaining(["storage.eviction", "bucket.tier.rewrite", "history.searches", "rescued"]));
+}, 60_000);

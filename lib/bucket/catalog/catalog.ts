@@ -173,6 +173,7 @@ export class Catalog {
     }
     for (const { name, retiredIn = Infinity } of this.#packs.values()) {
       if (retiredIn > snapshotNumber) continue;
+      invariant(this.#liveBytes.get(name) === 0, "a pack expires only when no partition has a chunk in it");
       for (const byName of [this.#packs, this.#liveBytes, this.#touched]) byName.delete(name);
     }
   }

@@ -132,6 +132,7 @@ export class RemoteReader implements RemoteLogs {
     try {
       return await attempt().catch((error: unknown) => {
         if (!(error instanceof RecordsLost)) throw error;
+        this.#context.services.io.coveragePoint("bucket.tier.pack_missing");
         this.#index.forget(partition);
         return attempt();
       });

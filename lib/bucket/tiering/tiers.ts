@@ -2,6 +2,7 @@
  * The controller's work for tiered topics (decision 87). After each manifest, it begins and ends the tiering of partitions, applies their
  * retention, lets logs catch up after an unclean election, and tells the replicas which records may leave their disks.
  */
+import { invariant } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import { isTiered, type TierChange } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -62,6 +63,7 @@ export class Tiers {
       else if (this.#ends(log)) changes.push(tierChange("end", log, log.localStartOffset));
       else if (isCompared(log) && (isTiered(tier) || mayBegin(copy, log))) {
         const { startOffset, partlyExpired } = expiryOf(copy, log.tiering!, nowMs);
+        invariant(startOffset <= endOf(copy), "retention deletes only records that it has seen in the bucket");
         if (!isTiered(tier)) changes.push(tierChange("check", log, Math.max(startOffset, log.startOffset)));
         else if (startOffset > tier!.startOffset) changes.push(tierChange("delete", log, startOffset));
         else if (partlyExpired !== null) partly.push([log, partlyExpired]);
@@ -152,6 +154,7 @@ export class Tiers {
       if (failure !== undefined) problem ??= `After an unclean election, a partition cannot catch up with the bucket: ${failure}`;
     }));
     if (targets.length === 0) return null;
+    this.#context.services.io.coveragePoint("bucket.tier.catch_up");
     const { byKey } = await surveyLogs(this.#context, [...new Set(targets.map(([{ topicId }]) => topicId))]);
     for (const [key, end] of targets) {
       const log = byKey.get(keyOf(key));
@@ -167,6 +170,7 @@ export class Tiers {
       decodeChunk(chunk, await store.getPack(chunk.pack, chunk.position, chunk.bytes));
     try {
       for await (const [[log, chunk], content] of readingAhead(partly, PACKS_IN_MEMORY, read)) {
+        io.coveragePoint("bucket.tier.partly_expired");
         if (content === null) this.#onDamage(chunk.pack);
         else changes.push(tierChange("delete", log, expiredEnd(chunk, content.batches, nowMs - log.tiering!.retentionMs)));
         if (io.clock.mono() >= endsAt) break;
@@ -179,6 +183,7 @@ export class Tiers {
 
   async #change(changes: TierChange[]): Promise<void> {
     const { io, controller } = this.#context.services;
+    for (const { action } of changes) io.coveragePoint(`bucket.tier.${action}`);
     while (changes.length > 0) {
       await controller.changeBucket(
         { kind: "changeTiers", changes: changes.splice(0, CHANGES_MAX) },

@@ -170,6 +170,7 @@ async function addChunk(context: Context, task: Task, pack: OpenPack): Promise<v
   if (logStartOffset > from) result.startOffset = logStartOffset;
   const [baseOffset, position] = [Math.max(from, logStartOffset), pack.length];
   if (baseOffset >= end) return;
+  if (baseOffset < partition.localStartOffset) context.services.io.coveragePoint("bucket.tier.rewrite");
   const aborted = new Map<number, AbortedRange>();
   let [offset, lastBatchAt] = [baseOffset, -1];
   while (offset < end && pack.length < pack.fullBytes) {

@@ -1,4 +1,5 @@
 /** Keeps the bucket up to date while this node is the controller. It is the only writer of manifests, and the only one that deletes objects. */
+import { invariant } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
 import { refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { type Catalog, Draft } from "../catalog/catalog.ts";
@@ -250,6 +251,7 @@ export class Writer {
     }
     this.#writtenTopics = new Set(catalog.topics.keys());
     this.#adoptions.clear();
+    invariant(catalog.header?.number === manifests.lastNumber, "only a catalog that is in the bucket lets records leave the disks");
     const tierProblem = await this.#tiers.afterRound(catalog, round.tiered, (log) => round.isCompared(log));
     round.problem = tierProblem ?? round.problem;
 

@@ -18,6 +18,7 @@ import type { Fault, Plan, RunResult } from "../plan.ts";
 import type { Draws } from "../random.ts";
 import { type Client, runClient } from "../workloads/client.ts";
 import { workloadOf } from "../workloads/mod.ts";
+import { createTopic } from "../workloads/set_up.ts";
 import { stackOf, Violation, World } from "../world.ts";
 import { administer, Batch, createTopics, elect, electAll, electIfLeaderless, optionsOf, produce, transact, work } from "./applications.ts";
 import { type Content, differenceOf, readContent } from "./content.ts";
@@ -213,12 +214,12 @@ export class BucketRun {
     this.#store.heal();
     this.#until("The end of the faults", () => site.nodes.areServing);
     const behindMs = this.#draws.between(0, SECOND_WORK_MS + 2 * this.#lagMs);
+    const known = [...site.nodes.running[survivor - 1]!.controller.image.topics.values()];
     site.inject([{ kind: "kill", node: survivor, at: 0, forMs: 2 * behindMs }]);
     this.#pass(behindMs);
     site.stopClients();
     this.#tierChecks!.stop();
-    site.isRescued = true;
-    this.#await("The rescue", site.nodes.rescue(survivor));
+    this.#await("The rescue", site.rescue(survivor, known));
     this.#until("The start after the rescue", () => site.nodes.areServing);
     this.#tierChecks = new TierChecks(this.#world, site, this.#store, this.#is("hasExactClocks"));
     this.#run(site, "Electing leaders", (client) => electAll(client, site));
@@ -289,20 +290,22 @@ export class BucketRun {
     const undoMs = this.#plan.knobs["bucket.undo.ms"]!;
     if (undoMs < LONG_UNDO_MS && this.#is("hasExactClocks")) content = this.#checkExpiry(site, content, undoMs);
     if (!this.#is("fragileReplicas") && this.#status(site).health.lostTopicCount > 0) throw new Violation("lost records: a false alarm");
-    if (undoMs === LONG_UNDO_MS) this.#awaitIdleness();
+    if (undoMs === LONG_UNDO_MS) this.#awaitIdleness(site);
     return content;
   }
 
   #awaitRetention(site: Site): void {
     const logs = () => site.nodes.running.flatMap(({ services }) => services.partitions.byName(AGING, 0) ?? []);
-    if (site.image.topics.get(AGING)!.restore?.isUnconfirmed) return;
+    if (site.image.topics.get(AGING)?.restore?.isUnconfirmed) return;
     this.#until("Retention", () => logs().every(({ logStartOffset, highWatermark }) => logStartOffset === highWatermark));
   }
 
-  #awaitIdleness(): void {
-    let [count, since] = [-1, 0];
+  #awaitIdleness({ nodes: { machines } }: Site): void {
+    // A fenced cluster with tiered topics keeps reading the manifests.
+    const latest = () => this.#store.requests.findLastIndex(({ machine }) => machines.some((one) => one === machine));
+    let [seen, since] = [-1, 0];
     this.#until("Becoming idle", () => {
-      if (count !== this.#store.requests.length) [count, since] = [this.#store.requests.length, this.#world.now];
+      if (seen !== latest()) [seen, since] = [latest(), this.#world.now];
       return this.#world.now > since + 3 * this.#lagMs;
     }, () => JSON.stringify(this.#store.requests.slice(-5).map(({ op, key }) => `${op} ${key}`)));
   }
@@ -390,7 +393,8 @@ export class BucketRun {
   #write(site: Site): void {
     let reason = "";
     this.#run(site, "Writing a record", async (client) => {
-      await createTopics(client, site);
+      // A drill refuses new tiered topics.
+      await (this.#hasTiers ? createTopic(client, EVENTS, 1) : createTopics(client, site));
       for (;; await client.sleep(POLL_MS)) {
         await using producer = openProducer(client.io, { ...optionsOf(client), deliveryTimeoutMs: 5_000 });
         const batch = new Batch(client, site, { topic: EVENTS, partition: 0 }, "idempotent");

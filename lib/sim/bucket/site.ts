@@ -48,6 +48,7 @@ export class Site {
   readonly #network: Network;
   readonly #controllerClaims = new Map<RunningNode, number>();
   readonly #partitions = new Set<Partition>();
+  #tieredKeys: ReadonlySet<string> = new Set();
   #clients: Machine[] = [];
   #clientCount = 0;
   #claim = 0;
@@ -115,6 +116,17 @@ export class Site {
     this.nodes.destroy();
   }
 
+  /** @param known the topics in the metadata of the survivor. The rescue gives up later changes, such as the beginning of tiering. */
+  rescue(survivor: number, known: readonly TopicImage[]): Promise<void> {
+    this.sample();
+    this.isRescued = true;
+    this.#noteTopics(known);
+    this.#partitions.clear();
+    this.ledger.highestLocalStarts.clear();
+    for (const [key, start] of this.ledger.highestStarts) this.ledger.allowStart(key, start);
+    return this.nodes.rescue(survivor);
+  }
+
   contextFor(plan: WorkloadPlan): WorkloadContext {
     return {
       ...this.#shared,
@@ -157,7 +169,7 @@ export class Site {
   #noteTopics(topics: readonly TopicImage[]): void {
     const { ledger } = this;
     this.topics = topics;
-    const tiered = new Set<string>();
+    const tiered = this.#tieredKeys = new Set<string>();
     for (const { topicId, tiers = [] } of topics) {
       for (const [partition, tier] of tiers) {
         raise(ledger.highestStarts, keyOf({ topicId, partition }), tier.startOffset);
@@ -189,7 +201,9 @@ export class Site {
     for (const one of this.#partitions) {
       // The log of a restored topic skips the tiered records before it learns its start.
       if (one.settings.isFilling) continue;
-      raise(this.ledger.highestStarts, keyOf(one), one.logStartOffset);
+      // A follower may copy the local start of its leader before it learns of the tiering. It sends earlier fetches to the leader.
+      const isOutdated = !one.isLeader && one.uploadedEnd < 0 && this.#tieredKeys.has(keyOf(one));
+      if (!isOutdated) raise(this.ledger.highestStarts, keyOf(one), one.logStartOffset);
       raise(this.ledger.highestLocalStarts, keyOf(one), one.localStartOffset);
     }
   }

@@ -164,7 +164,7 @@ export const PLANTED: readonly PlantedBug[] = [
   bug(
     "retention deletes records of a compacted topic",
     "cleanup/retention.ts",
-    "  if (!cleanupPolicy.delete) return 0;\n",
+    "!cleanupPolicy.delete || ",
     "",
   ),
   bug(

@@ -40,16 +40,15 @@ console.log(`each record is uploaded ${history.uploadsPerRecord.toFixed(1)} time
 console.log(`each partition gets ${(history.ownPackCount / sampleCount / days).toFixed(1)} packs of its own a day`);
 
 const heapMiB = () => (Bun.gc(true), heapStats().heapSize / MIB);
-const written = multiplied(history.catalog);
-const snapshot = await encodeManifest(io, history.catalog.header!, written.contents());
-const [heapBefore, startedAt, loaded] = [heapMiB(), performance.now(), new Catalog()];
+const heapBefore = heapMiB();
+const snapshot = await encodeManifest(io, history.catalog.header!, multiplied(history.catalog).contents());
+const [startedAt, loaded] = [performance.now(), new Catalog()];
 await forEachChange(io, decodeManifest(history.catalog.header!.number, snapshot)!, (change) => loaded.apply(change));
-const decodedAt = performance.now();
-loaded.seal(history.catalog.header!);
-const [endedAt, memoryMiB] = [performance.now(), heapMiB() - heapBefore];
+loaded.sealSnapshot(history.catalog.header!);
+const [endedAt, memoryMiB] = [performance.now(), heapMiB() - heapBefore - snapshot.length / MIB];
 const copies = loaded.topics.get(TOPIC_ID)!.partitions;
 const chunkCount = copies.reduce((sum, { chunks }) => sum + chunks.length, 0);
 const terabytes = copies.reduce((sum, copy) => sum + endOf(copy), 0) / 1e12;
-console.log(`${terabytes.toFixed(2)} TB in ${chunkCount} chunks and ${written.packs.size} packs`);
+console.log(`${terabytes.toFixed(2)} TB in ${chunkCount} chunks and ${loaded.packs.size} packs`);
 console.log(`catalog: ${memoryMiB.toFixed(0)} MiB in memory, and a snapshot of ${(snapshot.length / MIB).toFixed(0)} MiB`);
-console.log(`loaded in ${(endedAt - startedAt).toFixed(0)} ms, of which the last turn takes ${(endedAt - decodedAt).toFixed(0)} ms`);
+console.log(`loaded in ${(endedAt - startedAt).toFixed(0)} ms`);

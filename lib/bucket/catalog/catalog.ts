@@ -93,6 +93,12 @@ export class Catalog {
     this.#touched.clear();
   }
 
+  /** Call this instead of `seal` after reading a snapshot. Its writer has checked all packs, and there may be millions. */
+  sealSnapshot(header: ManifestHeader): void {
+    this.#touched.clear();
+    this.seal(header);
+  }
+
   /** Yields the changes that turn an empty catalog into this one. */
   *contents(): Iterable<Change> {
     for (const snapshot of this.#snapshots) yield { type: "snapshot", snapshot };

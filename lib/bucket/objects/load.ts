@@ -84,5 +84,7 @@ export async function reloadCatalog(store: Store, known: Loaded | null): Promise
 
 async function applyManifest({ io }: Store, catalog: Catalog, manifest: Manifest): Promise<void> {
   await forEachChange(io, manifest, (change) => catalog.apply(change));
-  catalog.seal(manifest.header);
+  const { header } = manifest;
+  if (header.number === header.snapshotNumber) catalog.sealSnapshot(header);
+  else catalog.seal(header);
 }

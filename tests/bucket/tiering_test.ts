@@ -476,6 +476,20 @@ test("a restore and an undo download no records of a tiered topic", async () => 
   expect(await read(cluster, "all")).toEqual(numbered(["deleted", "a", "b"]));
 });
 
+test("a restore keeps the records of a topic whose tiering was about to end", async () => {
+  const bucket = newBucket();
+  await using old = await start(bucket, { "local.retention.bytes": "-2" });
+  await write(old, "orders", "a");
+  await copyAll(old);
+  await copyAll(old);
+  await configure(old, { "remote.storage.enable": "false", "remote.log.delete.on.disable": "true" });
+  await round(old);
+  destroy(old);
+  await using cluster = await bucket.start({ "bucket.restore": "true" });
+  await copyAll(cluster);
+  expect(await offsetsAt(cluster, EARLIEST, EARLIEST_LOCAL)).toEqual([0, 1]);
+});
+
 test("a copy reads the history of the original, follows its merges and deletions, and never writes", async () => {
   const bucket = newBucket();
   await using cluster = await start(bucket, {}, {}, { "bucket.undo.ms": `${HOUR_MS}` });

@@ -16,8 +16,8 @@ const COMMAND_ITEMS = 1_000;
 export function restoredTopic({ services }: Context, metadata: TopicMetadata, source: NonNullable<TopicRestore["source"]>): NewTopic {
   const { brokers, leaving } = services.controller.image;
   const { name, partitionCount, replicationFactor: wanted, leaderEpoch, isTiered } = metadata;
-  // This cluster may have another default.
-  const settings = isTiered ? { "remote.storage.enable": "true", ...metadata.settings } : metadata.settings;
+  // This cluster may have another default. If tiering was about to end, that would delete all records here, because the disks have none.
+  const settings = isTiered ? { ...metadata.settings, "remote.storage.enable": "true" } : metadata.settings;
   const replicationFactor = Math.max(1, Math.min(wanted, [...brokers.keys()].filter((id) => !leaving.has(id)).length));
   return {
     name,

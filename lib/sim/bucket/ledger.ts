@@ -120,6 +120,10 @@ export class Ledger {
     if (found !== clamp(found)) return `the ${subject} is ${found}, beyond the end ${end}`;
     // The clients do not know the positions of the share group, and not the id of a schema whose registration has timed out.
     if (!this.#writes.has(subject) && /^(?:offset of workers|id of schema)/.test(subject)) return null;
+    // A topic whose tiering has not ended yet is restored as a tiered one.
+    if (subject.startsWith("setting remote.storage.enable") && found === "true" && this.valuesSince(subject, 0).includes(found)) {
+      return null;
+    }
     const allowed = this.valuesSince(subject, claim).map(clamp);
     return allowed.includes(found) || subject.startsWith("offset of workers") && found !== undefined
       ? null

@@ -147,6 +147,11 @@ export class Round {
         const log = logs.byKey.get(keyOf({ topicId, partition }));
         // A partition that was created during the survey belongs to the next round.
         if (log === undefined && partition >= olderCount) continue;
+        // Its restore has ended during the survey, or its leader does not know that yet.
+        if (log?.isFilling) {
+          found.isComplete = false;
+          continue;
+        }
         if (log?.tiering !== undefined) this.tiered.push(log);
         if (log === undefined || isUnchecked(image, log)) {
           found.isComplete = false;

@@ -36,6 +36,7 @@ export async function survey(context: Context, { topicIds, waitMs }: RequestOf<"
     endOffset: partition.logEndOffset,
     cleanedTo: partition.cleanedTo,
     purgeOffset: partition.purgeOffset,
+    ...partition.settings.isFilling && { isFilling: true },
     ...partition.settings.log.localRetention !== undefined && { tiering: tieringRules(context, partition) },
   }));
 }

@@ -1,6 +1,6 @@
 /** Reads everything that a restore must bring back, with ordinary clients. Shares no code with `lib/bucket`. */
 import { type AdminApi, type IncomingRecord, KafkaError, openAdmin, openConsumer } from "../../client/mod.ts";
-import type { MetadataImage } from "../../state/mod.ts";
+import type { MetadataImage, TopicImage } from "../../state/mod.ts";
 import { nodeName } from "../broker/names.ts";
 import { valueOf } from "../transfer/content.ts";
 import type { Client } from "../workloads/client.ts";
@@ -49,17 +49,21 @@ export const settingOf = (topicId: string, name: string): string => `setting ${n
 export const offsetOf = (group: string, topic: string, partition: number): string => `offset of ${group} in ${topic}-${partition}`;
 export const isInternal = (topic: string): boolean => topic.startsWith("_");
 
+export function factsOfTopic({ name, topicId, partitions, configs }: TopicImage): readonly (readonly [string, string])[] {
+  // A restore adds this setting to a topic that was tiered by the default of the cluster.
+  const settings = [...configs].filter(([setting]) => name !== EVENTS || setting !== "remote.storage.enable");
+  return [
+    [`id of ${name}`, topicId],
+    [`partitions of ${topicId}`, String(partitions.length)],
+    ...settings.map(([setting, value]) => [settingOf(topicId, setting), value] as const),
+  ];
+}
+
 /** Returns the facts in the metadata. */
 export function factsOf(image: MetadataImage): Map<string, string> {
-  const facts = new Map<string, string>();
-  for (const { name, topicId, partitions, configs, restore } of image.topics.values()) {
-    // A topic that is being filled has only records from the bucket, and is not copied.
-    if (isInternal(name) || restore?.source) continue;
-    facts.set(`id of ${name}`, topicId).set(`partitions of ${topicId}`, String(partitions.length));
-    for (const [setting, value] of configs) facts.set(settingOf(topicId, setting), value);
-    // A restore adds this setting to a topic that was tiered by the default of the cluster.
-    if (name === EVENTS) facts.delete(settingOf(topicId, "remote.storage.enable"));
-  }
+  // A topic that is being filled has only records from the bucket, and is not copied.
+  const topics = [...image.topics.values()].filter(({ name, restore }) => !isInternal(name) && !restore?.source);
+  const facts = new Map(topics.flatMap(factsOfTopic));
   for (const group of image.configured("group")) {
     for (const [setting, value] of image.configs("group", group)) facts.set(settingOf(group, setting), value);
   }

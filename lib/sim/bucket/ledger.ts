@@ -76,6 +76,11 @@ export class Ledger {
     return write;
   }
 
+  /** Notes a value that a restore may have, but need not. */
+  allow(subject: string, value: string, now: number): void {
+    this.write(subject, { value, sentAt: now, ackedAt: Infinity, settledAt: now });
+  }
+
   /** Notes the metadata after a committed change. */
   noteMetadata(facts: Facts, now: number): void {
     for (const subject of new Set([...facts.keys(), ...this.#metadata.keys()])) {
@@ -151,7 +156,8 @@ export class Ledger {
   }
 
   #wrongStart(one: PartitionContent, claim: number): string | null {
-    const highest = this.highestStarts.get(keyOf(one)) ?? 0;
+    // A topic has no start until it is filled.
+    const highest = this.highestStarts.get(keyOf(one)) ?? Infinity;
     if (one.start > highest) return `starts too late: the source never started after ${highest}`;
     const deletion = this.deletions.find(({ key, offset, ackedAt }) => key === keyOf(one) && ackedAt < claim && offset > one.start);
     return deletion === undefined ? null : `has records that were deleted before offset ${deletion.offset}`;

@@ -29,7 +29,7 @@ import { isChange, SimStore } from "./store.ts";
 import { TierChecks } from "./tier_checks.ts";
 import { switchTiering } from "./tiered_topics.ts";
 import { AGING, EVENTS } from "./topics.ts";
-import { ask, checkUndo, makeMistakes, type Undo } from "./undo.ts";
+import { ask, checkUndo, confirmLosses, makeMistakes, type Undo } from "./undo.ts";
 
 /** An undo time that does not end within a run. */
 export const LONG_UNDO_MS = 86_400_000;
@@ -143,7 +143,7 @@ export class BucketRun {
     const start = (name: string, count: number, body: (client: Client, index: number) => Promise<unknown>) => {
       for (let index = 0; index < count; index++) this.#background(this.#client(site, name, (client) => body(client, index)));
     };
-    if (this.#hasTiers) this.#tierChecks = new TierChecks(this.#world, site, this.#store, this.#is("hasExactClocks"));
+    if (this.#hasTiers) this.#checkTiers(site);
     site.inject(faults);
     this.#disturbStore(site, forMs);
     for (let count = this.#is("salvages") ? 0 : this.#draws.below(1 + this.#knob("damages")); count > 0; count--) {
@@ -162,6 +162,11 @@ export class BucketRun {
     });
     for (const plan of others) this.#background(workloadOf(plan.kind).run(site.contextFor(plan)));
     this.#pass(forMs);
+  }
+
+  #checkTiers(site: Site): void {
+    const conditions = { hasExactClocks: this.#is("hasExactClocks"), hasDamage: this.#is("damages") };
+    this.#tierChecks = new TierChecks(this.#world, site, this.#store, conditions);
   }
 
   #disturbStore(site: Site, forMs: number): void {
@@ -221,7 +226,8 @@ export class BucketRun {
     this.#tierChecks!.stop();
     this.#await("The rescue", site.rescue(survivor, known));
     this.#until("The start after the rescue", () => site.nodes.areServing);
-    this.#tierChecks = new TierChecks(this.#world, site, this.#store, this.#is("hasExactClocks"));
+    this.#checkTiers(site);
+    if (site.revived.size > 0) this.#background(this.#client(site, "operator", (client) => confirmLosses(client, site)));
     this.#run(site, "Electing leaders", (client) => electAll(client, site));
     this.#write(site);
     this.#pass(3 * this.#lagMs);
@@ -231,6 +237,7 @@ export class BucketRun {
 
   /** Destroys a site and some packs, and returns the site that has restored the rest. */
   #salvage(old: Site): Site {
+    this.#tierChecks?.stop();
     old.destroy();
     for (let count = 0; count < 3; count++) this.#damage(["packs/"]);
     this.#shared.count("salvaged");
@@ -256,8 +263,10 @@ export class BucketRun {
     this.#until("The restore", () => site.nodes.haveJoined && site.nodes.areServing);
     // Retention gets its chance.
     this.#pass(site.plan.knobs["log.retention.check.interval.ms"] ?? 0);
+    const isSalvage = BUCKET_MODES[site.plan.knobs[BUCKET_MODE]!] === "salvage";
+    if (isSalvage && this.#hasTiers) this.#background(this.#client(site, "operator", (client) => confirmLosses(client, site)));
     const content = this.#read(site);
-    const problem = BUCKET_MODES[site.plan.knobs[BUCKET_MODE]!] === "salvage"
+    const problem = isSalvage
       ? old.ledger.problemOfSalvage(content)
       : old.ledger.problemOf(content, old.claim) ?? (source && differenceOf(source, content));
     if (problem !== null) throw new Violation(`restore: ${problem}`);

@@ -14,7 +14,7 @@ import { Network } from "../net/network.ts";
 import type { DiskFault, Fault, Plan, ProcessFault, WorkloadPlan } from "../plan.ts";
 import type { WorkloadContext } from "../workloads/types.ts";
 import type { World } from "../world.ts";
-import { factsOf, keyOf } from "./content.ts";
+import { factsOf, factsOfTopic, keyOf } from "./content.ts";
 import { Ledger, raise } from "./ledger.ts";
 
 /** Interval at which the site notes the claims and log starts of its nodes. */
@@ -33,6 +33,8 @@ export function appliesTo(fault: Fault, nodes: number): boolean {
   return nodes > 1 || "node" in fault && fault.node === 1 && fault.kind !== "newDisk" && fault.kind !== "damage";
 }
 
+const idsOf = (topics: readonly TopicImage[]) => new Set(topics.map(({ topicId }) => topicId));
+
 export class Site {
   readonly plan: Plan;
   readonly nodes: Nodes;
@@ -43,6 +45,8 @@ export class Site {
   /** The topics in the newest metadata, even while no node runs. */
   topics: readonly TopicImage[] = [];
   isRescued = false;
+  /** The ids of the deleted topics that the rescue has brought back. The bucket lacks their records. */
+  revived: ReadonlySet<string> = new Set();
   readonly #shared: Shared;
   readonly #world: World;
   readonly #network: Network;
@@ -120,6 +124,7 @@ export class Site {
   rescue(survivor: number, known: readonly TopicImage[]): Promise<void> {
     this.sample();
     this.isRescued = true;
+    this.revived = idsOf(known).difference(idsOf(this.topics));
     this.#noteTopics(known);
     this.#partitions.clear();
     this.ledger.highestLocalStarts.clear();
@@ -160,6 +165,9 @@ export class Site {
       if (image.index <= this.#metadataIndex) return;
       this.#metadataIndex = image.index;
       this.#noteTopics([...image.topics.values()]);
+      // The bucket has a tiered topic as soon as its undo begins.
+      const filling = this.topics.filter(({ restore, configs }) => restore?.source && configs.has("remote.storage.enable"));
+      for (const [subject, value] of filling.flatMap(factsOfTopic)) this.ledger.allow(subject, value, this.#world.now);
       this.ledger.noteMetadata(factsOf(image), this.#world.now);
     };
     note(node.controller.image);

@@ -30,20 +30,26 @@ interface TieredPartition {
   readonly localStart: number;
 }
 
+interface Conditions {
+  readonly hasExactClocks: boolean;
+  /** After damage to a manifest, the bucket may lack records for a while that are still on the disks. */
+  readonly hasDamage: boolean;
+}
+
 export class TierChecks {
   readonly #world: World;
   readonly #site: Site;
   readonly #store: SimStore;
   readonly #io: Io;
-  readonly #hasExactClocks: boolean;
+  readonly #conditions: Conditions;
   #checked = "";
   #isStopped = false;
 
-  constructor(world: World, site: Site, store: SimStore, hasExactClocks: boolean) {
+  constructor(world: World, site: Site, store: SimStore, conditions: Conditions) {
     this.#world = world;
     this.#site = site;
     this.#store = store;
-    this.#hasExactClocks = hasExactClocks;
+    this.#conditions = conditions;
     this.#io = new Machine(world, "inspector", new PageCacheDisk(world, "inspector"), NO_NET).start();
     this.#schedule();
   }
@@ -75,9 +81,9 @@ export class TierChecks {
   }
 
   #tieredPartitions(): readonly TieredPartition[] {
-    const { ledger, topics } = this.#site;
+    const { ledger, topics, revived } = this.#site;
     this.#site.sample();
-    return topics.filter(({ restore }) => !restore?.source).flatMap((topic) =>
+    return topics.filter(({ topicId, restore }) => !restore?.source && !revived.has(topicId)).flatMap((topic) =>
       [...topic.tiers ?? []].filter(([, tier]) => isTiered(tier)).map(([partition]) => {
         const key = keyOf({ topicId: topic.topicId, partition });
         return { topic, partition, key, start: ledger.highestStarts.get(key) ?? 0, localStart: ledger.highestLocalStarts.get(key) ?? 0 };
@@ -99,7 +105,7 @@ export class TierChecks {
     if (name !== AGING) return `has lost its records from offset ${allowed} on without a deletion`;
     const oldestMs = FIRST_WALL_MS + this.#world.now - Number(configs.get("retention.ms"));
     const young = ledger.recordsOf(key).find((record) => record.place.offset < start && timeOf(record) > oldestMs);
-    return young !== undefined && this.#hasExactClocks ? `has deleted ${young.id} before its time` : null;
+    return young !== undefined && this.#conditions.hasExactClocks ? `has deleted ${young.id} before its time` : null;
   }
 
   #missingRecord({ topic, key, start, localStart }: TieredPartition, chunks: Copy["chunks"], objects: Objects): string | null {
@@ -113,7 +119,7 @@ export class TierChecks {
       const bytes = chunk && objects.get(`packs/${chunk.pack}`)?.subarray(chunk.position, chunk.position + chunk.bytes);
       if (bytes !== undefined && Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(id)) {
         // A replica that has compacted more of its log may still replace the chunk.
-        if (topic.name !== CONVERTED) ledger.tiered.add(record);
+        if (topic.name !== CONVERTED && !this.#conditions.hasDamage) ledger.tiered.add(record);
       } else if (ledger.tiered.has(record) || hasAllRecords && offset < localStart) return `lacks ${id} at offset ${offset} in the bucket`;
     }
     return null;

@@ -28,8 +28,8 @@ export const tieringTier: Tier = {
       retentionMs,
       switchMs: draws.skewed(400, 2_000),
       historians: 1 + draws.below(2),
-      // Damaged packs have the only copy of tiered records, so their readers would wait.
-      salvages: 0,
+      // Few damaged objects are read before they are mended.
+      damages: 10 * own!.knobs["damages"]!,
       ...alternates && { fragileReplicas: 2 },
       ...hasWholeDisks && draws.chance(0.25) && { rescues: 1, damages: 0 },
     };

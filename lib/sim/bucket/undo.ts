@@ -39,6 +39,11 @@ export function ask<T>(client: Client, site: Site, call: (bucket: Bucket, deadli
   });
 }
 
+/** Gives up the tiered records in damaged packs, so that their readers continue. */
+export async function confirmLosses(client: Client, site: Site): Promise<never> {
+  for (;; await client.sleep(CALL_MS)) await ask(client, site, (bucket, deadline) => bucket.confirm(null, deadline));
+}
+
 /** @param undos gets the restores that `checkUndo` has not checked yet. */
 export async function makeMistakes(client: Client, site: Site, undos: Set<Undo>): Promise<never> {
   const { io, context, draws } = client;

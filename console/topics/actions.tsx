@@ -119,7 +119,7 @@ function DeleteRecords({ topic, onClose }: Props) {
   );
 }
 
-function DeleteTopic({ topic: { name, recordCount, sizeBytes }, onClose }: Props) {
+function DeleteTopic({ topic: { name, recordCount, totalSizeBytes }, onClose }: Props) {
   const submit = async () => {
     await api("DELETE", ["topics", name]);
     navigate(href(["topics"]));
@@ -128,8 +128,8 @@ function DeleteTopic({ topic: { name, recordCount, sizeBytes }, onClose }: Props
   return (
     <Confirm title="Delete topic" action="Delete" typed={name} onSubmit={submit} onClose={onClose}>
       This {deletes()} <b>{name}</b> with{" "}
-      <b>{recordCount === null ? "all its records" : `${plural(recordCount, "record")} (${formatBytes(sizeBytes)})`}</b>, its settings, and
-      the offsets that groups have committed for it.
+      <b>{recordCount === null ? "all its records" : `${plural(recordCount, "record")} (${formatBytes(totalSizeBytes)})`}</b>, its settings,
+      and the offsets that groups have committed for it.
     </Confirm>
   );
 }

@@ -17,3 +17,6 @@ export async function loadTopic(name: string, signal: AbortSignal): Promise<Topi
 
 export const recordsIn = ({ startOffset, highWatermark }: Partition): number | null =>
   startOffset === null || highWatermark === null ? null : highWatermark - startOffset;
+
+/** Returns whether some records are only in the bucket. */
+export const isTiered = ({ sizeBytes, totalSizeBytes }: TopicSummary | Partition): boolean => sizeBytes !== totalSizeBytes;

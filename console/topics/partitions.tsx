@@ -15,7 +15,7 @@ import {
   setParams,
   Table,
 } from "../ui/mod.ts";
-import { type Partition, recordsIn, type Topic } from "./model.ts";
+import { isTiered, type Partition, recordsIn, type Topic } from "./model.ts";
 import { MovePartition } from "./moves.tsx";
 
 type Log = Partition["logs"][number];
@@ -68,7 +68,13 @@ const COLUMNS: readonly Column<Partition>[] = [
   figure("Start offset", 130, ({ startOffset }) => startOffset),
   figure("End offset", 130, ({ highWatermark }) => highWatermark),
   figure("Records", 130, recordsIn),
-  figure("Size", 100, ({ sizeBytes }) => sizeBytes, formatBytes),
+];
+const LOCAL_COLUMNS: typeof COLUMNS = [...COLUMNS, figure("Size", 100, ({ sizeBytes }) => sizeBytes, formatBytes)];
+const TIERED_COLUMNS: typeof COLUMNS = [
+  ...COLUMNS,
+  figure("Local start", 130, ({ localStartOffset }) => localStartOffset),
+  figure("Local size", 100, ({ sizeBytes }) => sizeBytes, formatBytes),
+  figure("Total size", 100, ({ totalSizeBytes }) => totalSizeBytes, formatBytes),
 ];
 
 export function Partitions({ topic: { name, partitions } }: { readonly topic: Topic }) {
@@ -85,7 +91,7 @@ export function Partitions({ topic: { name, partitions } }: { readonly topic: To
       <Table
         label="Partitions"
         rows={partitions}
-        columns={COLUMNS}
+        columns={partitions.some(isTiered) ? TIERED_COLUMNS : LOCAL_COLUMNS}
         keyOf={({ partition }) => partition}
         onRowClick={({ partition }) => setParams({ replicas: partition })}
         empty={null}

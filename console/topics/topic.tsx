@@ -6,7 +6,7 @@ import { TopicSettings } from "../settings/settings.tsx";
 import { Await, Badge, Facts, formatBytes, formatCount, href, may, Page, Tabs, useData } from "../ui/mod.ts";
 import { TopicActions } from "./actions.tsx";
 import { Health } from "./health.tsx";
-import { loadTopic, type Topic } from "./model.ts";
+import { isTiered, loadTopic, type Topic } from "./model.ts";
 import { TopicMoves } from "./moves.tsx";
 import { Partitions } from "./partitions.tsx";
 
@@ -50,7 +50,9 @@ export function TopicPage({ name, tab }: { readonly name: string; readonly tab: 
             <Facts
               facts={{
                 Records: formatCount(topic.recordCount),
-                Size: formatBytes(topic.sizeBytes),
+                ...isTiered(topic)
+                  ? { "Local size": formatBytes(topic.sizeBytes), "Total size": formatBytes(topic.totalSizeBytes) }
+                  : { Size: formatBytes(topic.sizeBytes) },
                 Partitions: formatCount(topic.partitionCount),
                 Replicas: formatCount(topic.replicationFactor),
                 Id: <span class="mono">{topic.topicId}</span>,

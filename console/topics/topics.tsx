@@ -27,7 +27,7 @@ import {
 import { Connect } from "./connect.tsx";
 import { CreateTopicButton } from "./create.tsx";
 import { Health } from "./health.tsx";
-import type { TopicSummary } from "./model.ts";
+import { isTiered, type TopicSummary } from "./model.ts";
 import { TopicPage } from "./topic.tsx";
 import { Welcome } from "./welcome.tsx";
 
@@ -50,13 +50,18 @@ const COLUMNS: readonly Column<TopicSummary>[] = [
   figure("Partitions", 100, "partitionCount", formatCount),
   figure("Replicas", 90, "replicationFactor", formatCount),
   figure("Records", 140, "recordCount", formatCount),
-  figure("Size", 110, "sizeBytes", formatBytes),
+];
+const LOCAL_COLUMNS = [...COLUMNS, figure("Size", 110, "sizeBytes", formatBytes)];
+const TIERED_COLUMNS = [
+  ...COLUMNS,
+  figure("Local size", 110, "sizeBytes", formatBytes),
+  figure("Total size", 110, "totalSizeBytes", formatBytes),
 ];
 
 function figure(
   label: string,
   width: number,
-  field: "partitionCount" | "replicationFactor" | "recordCount" | "sizeBytes",
+  field: "partitionCount" | "replicationFactor" | "recordCount" | "sizeBytes" | "totalSizeBytes",
   format: (value: number | null) => string,
 ): Column<TopicSummary> {
   return { label, width, isNumeric: true, sortBy: (topic) => topic[field], cell: (topic) => format(topic[field]) };
@@ -113,7 +118,7 @@ function TopicTable({ topics }: { readonly topics: readonly TopicSummary[] }) {
       <Table
         label="Topics"
         rows={rows}
-        columns={COLUMNS}
+        columns={topics.some(isTiered) ? TIERED_COLUMNS : LOCAL_COLUMNS}
         keyOf={({ name }) => name}
         onRowClick={({ name }) => navigate(href(["topics", name]))}
         empty={<Empty title="No topic matches">Change the search, or create a topic.</Empty>}

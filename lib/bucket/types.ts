@@ -121,8 +121,14 @@ export interface TopicToRestore {
 /** The bucket of a running node. The controller executes the operations. After REQUEST_TIMED_OUT, the outcome is unknown. */
 export interface Bucket {
   readonly health: BucketHealth;
-  /** Requests that this node has sent to the bucket since its start, and the bytes that it has written. */
-  readonly stats: { readonly requests: number; readonly failedRequests: number; readonly uploadedBytes: number };
+  /** Requests that this node has sent to the bucket since its start, and the bytes that it has written and read. */
+  readonly stats: {
+    readonly requests: number;
+    readonly failedRequests: number;
+    readonly uploadedBytes: number;
+    readonly downloadedBytes: number;
+  };
+  readonly remoteLogs: { readonly cachedBytes: number };
   status(deadline: Deadline): Promise<Row<BucketStatus>>;
   /** Starts a verification, unless one is running. `status` shows its progress. Damaged objects are uploaded again. */
   verify(deadline: Deadline): Promise<Row<Verification>>;

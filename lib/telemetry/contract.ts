@@ -312,6 +312,12 @@ export const METRICS = {
 
   // ── topics: at most `metrics.topics.max` of them ──
   topicSize: gauge("topic_size_bytes", "bytes", "Size of a topic on this broker", ["topic"]),
+  topicTotalSize: gauge(
+    "topic_total_size_bytes",
+    "bytes",
+    "Size of the partitions that this broker leads, with the records that only the bucket has. Missing while it is unknown",
+    ["topic"],
+  ),
   topicRecords: counter(
     "topic_records_total",
     "records",
@@ -446,6 +452,8 @@ export const METRICS = {
   bucketRequests: counter("bucket_requests_total", "requests", "Requests of this node to the bucket"),
   bucketRequestFailures: counter("bucket_request_failures_total", "requests", "Requests to the bucket that have failed or timed out"),
   bucketUploadedBytes: counter("bucket_uploaded_bytes_total", "bytes", "Bytes that this node has written to the bucket"),
+  bucketDownloadedBytes: counter("bucket_downloaded_bytes_total", "bytes", "Bytes that this node has read from the bucket"),
+  bucketCacheSize: gauge("bucket_cache_bytes", "bytes", "Memory of the downloaded records of tiered topics"),
 
   // ── deadlines ──
   deadlineExceeded: counter(

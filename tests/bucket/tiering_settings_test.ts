@@ -124,6 +124,7 @@ test("the status and the confirmation name a topic before its missing records ar
   await cluster.start(1);
   expect(await round(cluster)).toBe(false);
   expect(await output(cluster, "bucket status")).toMatch(/Records missing:? +in orders/);
+  expect((await cli(cluster, "doctor")).out).toContain("[tiered-records-missing]");
   const { code, error } = await cli(cluster, "bucket confirm");
   expect([code, error]).toEqual([64, expect.stringContaining('Gives up the records of topic "orders"')]);
   expect(error).not.toContain("their only copy");

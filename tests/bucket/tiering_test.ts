@@ -122,7 +122,7 @@ test("records leave the disk, and stay readable through a cache that is smaller 
   const { sizeBytes } = leaderOf(cluster);
   await evictAll(cluster);
   await write(cluster, "orders", "new");
-  expect(leaderOf(cluster).totalBytes - leaderOf(cluster).sizeBytes).toBe(sizeBytes);
+  expect(leaderOf(cluster).totalBytes! - leaderOf(cluster).sizeBytes).toBe(sizeBytes);
   expect(await offsetsAt(cluster, EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING_UPLOAD)).toEqual([0, 200, 199, 200]);
   expect(await read(cluster, "orders")).toEqual(numbered([...values, "new"]));
   expect(bucketOf(cluster).remoteLogs.cachedBytes).toBeLessThanOrEqual(8_000);

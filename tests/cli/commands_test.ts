@@ -28,16 +28,26 @@ describe("barnabas topic", () => {
   test("list prints sorted names or JSON, and filters by pattern", async () => {
     const admin = { listTopics: async () => [view("b", 2), view("a"), view("c.d")] };
     expect(await runWith({ admin }, "topic", "list")).toEqual({
-      out: "TOPIC  PARTITIONS  REPLICAS  TROUBLE\n" +
-        "a               1         2  1 under-replicated\n" +
-        "b               2         2  2 under-replicated\n" +
-        "c.d             1         2  1 under-replicated\n",
+      out: "TOPIC  PARTITIONS  REPLICAS  LOCAL SIZE  TOTAL SIZE  TROUBLE\n" +
+        "a               1         2           -           -  1 under-replicated\n" +
+        "b               2         2           -           -  2 under-replicated\n" +
+        "c.d             1         2           -           -  1 under-replicated\n",
       error: "",
       code: 0,
     });
     const { out } = await runWith({ admin }, "topic", "list", "c.*", "--json");
     expect(JSON.parse(out)).toEqual([
-      { name: "c.d", topicId: "an-id", isInternal: false, partitions: 1, replicationFactor: 2, underReplicated: 1, offline: 0 },
+      {
+        name: "c.d",
+        topicId: "an-id",
+        isInternal: false,
+        partitions: 1,
+        replicationFactor: 2,
+        underReplicated: 1,
+        offline: 0,
+        sizeBytes: null,
+        totalSizeBytes: null,
+      },
     ]);
   });
 

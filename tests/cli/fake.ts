@@ -126,7 +126,8 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
       }),
     cluster: async () => given("cluster", world.cluster),
     clusterId: async () => "fake-id",
-    entryPoint: async () => given("cluster", world.cluster),
+    entryPoint: async () =>
+      given("cluster", world.cluster ?? { call: () => Promise.reject(failureOf("UNSUPPORTED_VERSION", "use the API")) }),
     producer: async (options) => {
       world.onProducer?.(options);
       return given("producer", world.producer);

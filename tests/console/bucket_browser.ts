@@ -1,9 +1,12 @@
-/** Undoes a deletion, confirms the restore, and verifies the bucket. */
+/** Undoes a deletion, confirms the restore, and verifies the bucket. Shows the sizes of a tiered topic. */
 import { afterAll, expect, test } from "bun:test";
 import { Admin, Broker, Producer } from "../../mod.ts";
+import { useBuckets, write } from "../bucket/clusters.ts";
+import { startTiered } from "../bucket/tiered_topic.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { checkView, click, open, openConsole, submit } from "./support.ts";
 
+const newBucket = useBuckets();
 const folder = ownFolder("barnabas-bucket-");
 afterAll(() => removeFolder(folder));
 
@@ -38,4 +41,17 @@ test("an administrator gets a deleted topic back from the bucket", async () => {
   await page.getByRole("dialog", { name: "This deletes data" }).getByText("records older than 7 days").waitFor();
   await click(page, "Accept the loss");
   await page.getByRole("heading", { name: "Restored topics" }).waitFor({ state: "detached" });
+});
+
+test("the views of a tiered topic show its local and its total size", async () => {
+  await using cluster = await startTiered(newBucket(), ["a".repeat(3_000), "b"], 3);
+  await write(cluster, "orders", "c");
+  await using page = await openConsole(`http://127.0.0.1:${cluster.node(1).adminAddress!.port}/`);
+  await open(page, "Topics");
+  await page.getByRole("row", { name: /orders.* 3 69 B 3\.1 KiB$/ }).waitFor();
+  await checkView(page, "topics-tiered");
+  await page.getByRole("link", { name: "orders" }).click();
+  await page.getByRole("link", { name: "Partitions" }).click();
+  await page.getByRole("row", { name: / 0 3 3 2 69 B 3\.1 KiB$/ }).waitFor();
+  await checkView(page, "topic-tiered");
 });

@@ -3,7 +3,7 @@ import type { KafkaServer, Readiness, Services } from "../../broker/mod.ts";
 import type { Bucket } from "../../bucket/mod.ts";
 import { cleanupDefaults, formatAddress, isLoopback, type Listener, resolveTopicConfig } from "../../config/mod.ts";
 import { effectiveMinInSync, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
-import { isUnderReplicated, originalReplicas, type PartitionImage, type TopicImage } from "../../state/mod.ts";
+import { hasTieredPartitions, isUnderReplicated, originalReplicas, type PartitionImage, type TopicImage } from "../../state/mod.ts";
 import { DiskSpace } from "../metrics/disk_space.ts";
 import {
   type BrokerFacts,
@@ -80,7 +80,12 @@ export class BrokerFactsReader {
       unloadableTransactions: problemsIn(TRANSACTIONS_TOPIC, transactions.stats().loadFailures),
       transactions: { idle: idleFacts(services), ...coordinatedTransactions(services) },
       queues: queueFacts(services),
-      bucket: bucket && { ...bucket.health, isController: controller.quorum().leader === services.nodeId },
+      bucket: bucket &&
+        {
+          ...bucket.health,
+          isController: controller.quorum().leader === services.nodeId,
+          hasTieredTopics: controller.image.topics.values().some(hasTieredPartitions),
+        },
       listeners: listenerFacts(this.#parts),
       certificates: this.#parts.certificates(),
       hasServedRecords: server.stats.apis.some(({ name, requests }) => (name === "Produce" || name === "Fetch") && requests.some(Boolean)),

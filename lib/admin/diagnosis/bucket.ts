@@ -13,6 +13,8 @@ const MARGIN_MS = 10_000;
 
 const STATUS = "barnabas bucket status";
 const CONFIRM = "barnabas bucket confirm";
+const TIERING_OFF = "barnabas config set topic/TOPIC remote.storage.enable=false remote.log.delete.on.disable=true";
+const TIERED_BEHIND = "New records of tiered topics cannot leave the disks, which fill up. Readers of old records may wait";
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 const ageText = (ms: number): string =>
@@ -58,18 +60,27 @@ function* differentUrls(nodes: readonly Node[], { url }: BucketFacts): Iterable<
   }
 }
 
-function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount }: BucketFacts): Iterable<Finding> {
+function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount, hasTieredTopics }: BucketFacts): Iterable<Finding> {
   if (state === "fenced") {
     yield {
       id: "bucket-fenced",
       severity: "error",
       nodes: [],
       problem: `Another cluster has taken over the bucket ${url}`,
-      impact: "The changes of this cluster reach no bucket, and the other cluster does not get them",
+      impact: "The changes of this cluster reach no bucket, and the other cluster does not get them" +
+        (hasTieredTopics ? ". No more records leave the disks, and the other cluster decides when those in the bucket expire" : ""),
       fixes: [
         fix("See which cluster writes to the bucket now", `${STATUS} --bucket ${/^[\w.:/-]+$/.test(url) ? url : "URL"}`),
         fix("If that cluster replaces this one, move the clients there, and stop this one"),
         fix("Otherwise restart the nodes of this cluster with an empty prefix in --bucket"),
+        ...hasTieredTopics
+          ? [
+            fix(
+              'Before that, turn tiered storage off. This gives up the old records, so first copy them with "barnabas mirror"',
+              TIERING_OFF,
+            ),
+          ]
+          : [],
       ],
     };
   }
@@ -79,7 +90,9 @@ function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount }: Bucket
       severity: "warning",
       nodes: [],
       problem: `The copy in ${url} is ${ageText(ageMs)} old${problem === null ? "" : `. ${problem}`}`,
-      impact: "Clients are not affected. If the cluster is lost now, a restore lacks the changes of this time",
+      impact: `${
+        hasTieredTopics ? TIERED_BEHIND : "Clients are not affected"
+      }. If the cluster is lost now, a restore lacks the changes of this time`,
       fixes: [fix("Remove the cause. The uploads continue by themselves. Then check the age of the copy", STATUS)],
     };
   }
@@ -89,7 +102,8 @@ function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount }: Bucket
     severity: "warning",
     nodes: [],
     problem: `The bucket ${url} has ${counted(damagedObjectCount, "damaged or missing object")}`,
-    impact: "A restore stops at such an object. The cluster uploads the records again if it still has them",
+    impact: "A restore stops at such an object. The cluster uploads the records again if it still has them" +
+      (hasTieredTopics ? ". Old records of tiered topics have no other copy" : ""),
     fixes: [
       fix("Make sure that no lifecycle rule and no other program deletes or changes objects below the prefix"),
       fix("Wait for the uploads, and check the bucket again", "barnabas bucket verify"),
@@ -97,13 +111,28 @@ function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount }: Bucket
   };
 }
 
-function* confirmations({ lostTopicCount, unconfirmedTopicCount }: BucketFacts): Iterable<Finding> {
-  if (lostTopicCount > 0) {
+function* confirmations({ lostTopicCount, lackingTopicCount = 0, unconfirmedTopicCount }: BucketFacts): Iterable<Finding> {
+  if (lackingTopicCount > 0) {
+    yield {
+      id: "tiered-records-missing",
+      severity: "error",
+      nodes: [],
+      problem: `Records of ${counted(lackingTopicCount, "tiered topic")} have left the disks, and are damaged or missing in the bucket`,
+      impact: "Consumers wait at these records. New records may not reach the bucket, so the disks can fill up",
+      fixes: [
+        fix("List the topics. Put the objects back, for example from earlier versions in the bucket", STATUS),
+        fix("If that is impossible, give the records up. Consumers then skip them", CONFIRM),
+      ],
+    };
+  }
+  if (lostTopicCount > lackingTopicCount) {
     yield {
       id: "bucket-records-lost",
       severity: "warning",
       nodes: [],
-      problem: `The bucket has records of ${counted(lostTopicCount, "topic")} that the cluster has lost without a deletion`,
+      problem: `The bucket has records of ${
+        counted(lostTopicCount - lackingTopicCount, "topic")
+      } that the cluster has lost without a deletion`,
       impact: "Until you confirm the loss, nothing expires in the bucket: it grows, and keeps deleted records",
       fixes: [fix("List the topics, with the commands that restore their records", STATUS), fix("Then let the records expire", CONFIRM)],
     };

@@ -96,7 +96,7 @@ export interface BrokerFacts {
   readonly metadata: MetadataFacts;
 }
 
-export type BucketFacts = BucketHealth & { readonly isController: boolean };
+export type BucketFacts = BucketHealth & { readonly isController: boolean; readonly hasTieredTopics?: boolean };
 
 export interface CertificateFacts {
   readonly listener: string;

@@ -47,6 +47,7 @@ export const FINDING_IDS = [
   "bucket-behind",
   "bucket-damaged",
   "bucket-records-lost",
+  "tiered-records-missing",
   "restore-unconfirmed",
   "throttles-left",
   "protection-off",

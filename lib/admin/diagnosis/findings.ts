@@ -270,10 +270,21 @@ function* clocks({ answered }: Cluster): Iterable<Finding> {
 
 const checkDisk = (id: number): Fix => fix(`Look for errors of the disk on the machine of node ${id}`, "dmesg");
 
-const FREE_SPACE: readonly Fix[] = [
+const freeSpace = ({ bucket }: Broker): readonly Fix[] => [
   fix("Enlarge the disk, or delete files of other programs. Never remove files from the data directory"),
   fix("Or find the largest topics", "barnabas cluster log-dirs --replicas"),
-  fix("Then keep their records for a shorter time. This deletes older records", "barnabas config set topic/TOPIC retention.ms=3600000"),
+  ...bucket?.state === "copying"
+    ? [
+      fix(
+        "Let their old records leave the disks. They stay readable from the bucket",
+        "barnabas config set topic/TOPIC remote.storage.enable=true",
+      ),
+    ]
+    : [],
+  fix(
+    `${bucket?.state === "copying" ? "Or" : "Then"} keep their records for a shorter time. This deletes older records`,
+    "barnabas config set topic/TOPIC retention.ms=3600000",
+  ),
   fix("Or delete all their records now. The space is free a minute later", "barnabas topic delete-records TOPIC --before latest"),
 ];
 
@@ -296,7 +307,7 @@ function* diskState(broker: Broker, cluster: Cluster): Iterable<Finding> {
   }
   if (reasonOf(broker, "storage_full") !== undefined) {
     const impact = `The node rejects new records with KAFKA_STORAGE_ERROR until it has space again${takeOver}`;
-    yield { id: "disk-full", ...about, problem: `The disk of node ${id} is full${spaceText(broker)}`, impact, fixes: FREE_SPACE };
+    yield { id: "disk-full", ...about, problem: `The disk of node ${id} is full${spaceText(broker)}`, impact, fixes: freeSpace(broker) };
   }
   if (snapshotFailure !== null) {
     yield {
@@ -321,7 +332,7 @@ function* diskLimits(broker: Broker): Iterable<Finding> {
       nodes: [id],
       problem: `The disk of node ${id} is nearly full${spaceText(broker)}`,
       impact: "When the disk is full, the node rejects new records",
-      fixes: FREE_SPACE,
+      fixes: freeSpace(broker),
     };
   }
   if (recentCommitMs >= SLOW_COMMIT_MS) {

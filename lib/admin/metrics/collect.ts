@@ -161,10 +161,12 @@ function bucket(scrape: Scrape, { bucket }: AdminContext): void {
   scrape.set(M.bucketRequests, stats.requests, {});
   scrape.set(M.bucketRequestFailures, stats.failedRequests, {});
   scrape.set(M.bucketUploadedBytes, stats.uploadedBytes, {});
+  scrape.set(M.bucketDownloadedBytes, stats.downloadedBytes, {});
+  scrape.set(M.bucketCacheSize, bucket.remoteLogs.cachedBytes, {});
 }
 
 function topics(scrape: Scrape, { services: { partitions, settings } }: AdminContext): void {
-  const byTopic = new Map<string, { sizeBytes: number; records: number; bytes: number }>();
+  const byTopic = new Map<string, { sizeBytes: number; totalBytes: number; records: number; bytes: number }>();
   const omitted = new Set<string>();
   for (const partition of partitions.all()) {
     const { topic, sizeBytes, highWatermark } = partition;
@@ -174,14 +176,16 @@ function topics(scrape: Scrape, { services: { partitions, settings } }: AdminCon
         omitted.add(topic);
         continue;
       }
-      byTopic.set(topic, sums = { sizeBytes: 0, records: 0, bytes: 0 });
+      byTopic.set(topic, sums = { sizeBytes: 0, totalBytes: 0, records: 0, bytes: 0 });
     }
     sums.sizeBytes += sizeBytes;
+    if (partition.isLeader) sums.totalBytes += partition.totalBytes ?? NaN;
     sums.records += highWatermark;
     sums.bytes += partition.readableBytes("consumer");
   }
-  for (const [topic, { sizeBytes, records, bytes }] of byTopic) {
+  for (const [topic, { sizeBytes, totalBytes, records, bytes }] of byTopic) {
     scrape.set(M.topicSize, sizeBytes, { topic });
+    if (!Number.isNaN(totalBytes)) scrape.set(M.topicTotalSize, totalBytes, { topic });
     scrape.set(M.topicRecords, records, { topic });
     scrape.set(M.topicBytes, bytes, { topic });
   }

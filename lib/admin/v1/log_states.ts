@@ -17,6 +17,8 @@ const PATH = "/log-states";
 export interface LogState {
   readonly sizeBytes: number;
   readonly startOffset: number;
+  /** Present if the oldest records are only in the bucket. */
+  readonly tiered?: { readonly localStartOffset: number; readonly totalBytes: number | null };
   /** Null on a follower, and on a new leader that does not know it yet (KIP-207). */
   readonly highWatermark: number | null;
   readonly endOffset: number;
@@ -55,6 +57,7 @@ function local({ controller, partitions }: Services, ids: readonly Uuid[]): OfNo
       return log && {
         sizeBytes: log.sizeBytes,
         startOffset: log.logStartOffset,
+        ...log.localStartOffset > log.logStartOffset && { tiered: { localStartOffset: log.localStartOffset, totalBytes: log.totalBytes } },
         highWatermark: log.isLeader && log.isHighWatermarkCurrent ? log.highWatermark : null,
         endOffset: log.logEndOffset,
       };

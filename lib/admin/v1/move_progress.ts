@@ -13,7 +13,7 @@ export const Move = z.object({
   partition: partitionIndex,
   from: nodes("The replicas before the move", [1, 2, 3]),
   to: nodes("The replicas after the move, preferred leader first. The same nodes as `from` while a move is being cancelled", [4, 2, 3]),
-  totalBytes: count("Size of the partition times the number of new replicas. 0 if no leader reports the size", 1048576),
+  totalBytes: count("Local size of the partition times the number of new replicas. 0 if no leader reports the size", 1048576),
   copiedBytes: count("The part of `totalBytes` that the new replicas have", 524288),
   obstacle: field(z.string().nullable(), "Why the move cannot end at present, or null", null),
 }).openapi("Move");

@@ -12,13 +12,14 @@ import {
   targetReplicas,
   type TopicImage,
 } from "../../state/mod.ts";
-import type { LogStates } from "./log_states.ts";
+import type { LogState, LogStates } from "./log_states.ts";
 import { count, field, flag, partitionIndex, text, topicName } from "./params.ts";
 import { Refused } from "./status.ts";
 
 const nodeId = field(z.int().min(0), "Id of a node", 1);
 const ofLeader = (description: string, example: number) =>
   field(z.int().min(0).nullable(), `${description}. Null if a leader is missing or does not report it within a second`, example);
+const totalSizeBytes = ofLeader("`sizeBytes` plus the records that only the bucket has, if their size is known", 1048576);
 
 /** Schema of a setting's value. Accepts a string, number or boolean, and converts it to a string. */
 const configValue = z.union([z.string().max(32_768), z.number(), z.boolean()]).transform(String)
@@ -69,7 +70,8 @@ export const TopicSummary = z.object({
   internal: flag("Whether it is an internal topic", false),
   partitionCount: count("Number of partitions"),
   replicationFactor: count("Number of replicas of each partition", 1),
-  sizeBytes: ofLeader("Size of one copy of all partitions, in bytes", 1048576),
+  sizeBytes: ofLeader("Size of one copy of all partitions on the disks, in bytes", 1048576),
+  totalSizeBytes,
   recordCount: ofLeader("Number of readable offsets. Transaction markers and records removed by compaction also count", 3126),
   underReplicatedCount: count("Number of partitions with a replica that is not in sync", 0),
   movingCount: count("Number of partitions that move to other nodes", 0),
@@ -86,8 +88,10 @@ export const PartitionView = z.object({
   addingReplicas: field(z.array(nodeId), "Replicas that a move adds", []),
   removingReplicas: field(z.array(nodeId), "Replicas that a move removes at its end", []),
   offlineReplicas: field(z.array(nodeId), "Replicas on failed nodes, and the replica of this node if its log is offline", []),
-  sizeBytes: ofLeader("Size of the leader's log, in bytes", 524288),
+  sizeBytes: ofLeader("Size of the leader's log on its disk, in bytes", 524288),
+  totalSizeBytes,
   startOffset: ofLeader("First readable offset", 0),
+  localStartOffset: ofLeader("First offset on the leader's disk. Earlier records are read from the bucket", 0),
   highWatermark: ofLeader("Offset after the last readable record", 1042),
   endOffset: ofLeader("Offset of the next record", 1042),
   logs: field(
@@ -111,12 +115,15 @@ export function topicSummary(topic: TopicImage, logs: LogStates): z.output<typeo
     partitionCount: partitions.length,
     replicationFactor: targetReplicas(partitions[0]!).length,
     sizeBytes: total(leaders.map((log) => log?.sizeBytes ?? null)),
+    totalSizeBytes: total(leaders.map(totalSizeOf)),
     recordCount: total(leaders.map((log) => log === null || log.highWatermark === null ? null : log.highWatermark - log.startOffset)),
     underReplicatedCount: partitions.filter(isUnderReplicated).length,
     movingCount: partitions.filter(isMoving).length,
     leaderlessCount: partitions.filter(({ leader }) => leader === -1).length,
   };
 }
+
+const totalSizeOf = (log: LogState | null): number | null => log?.tiered ? log.tiered.totalBytes : log?.sizeBytes ?? null;
 
 /** Returns the sum, or null if a part is unknown. */
 const total = (parts: readonly (number | null)[]): number | null =>
@@ -141,7 +148,9 @@ export function partitionView(
     removingReplicas: [...image.removing ?? []],
     offlineReplicas: image.replicas.filter((id) => id === offline || (services.controller.image.brokers.get(id)?.fenced ?? true)),
     sizeBytes: log?.sizeBytes ?? null,
+    totalSizeBytes: totalSizeOf(log),
     startOffset: log?.startOffset ?? null,
+    localStartOffset: log?.tiered?.localStartOffset ?? log?.startOffset ?? null,
     highWatermark: log?.highWatermark ?? null,
     endOffset: log?.endOffset ?? null,
     logs: image.replicas.map((node) => {

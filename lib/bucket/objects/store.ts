@@ -31,7 +31,7 @@ export interface Listing {
 
 /** All calls throw `IoFailed` or `DeadlineExceeded`. */
 export class Store {
-  readonly stats = { requests: 0, failedRequests: 0, uploadedBytes: 0 };
+  readonly stats = { requests: 0, failedRequests: 0, uploadedBytes: 0, downloadedBytes: 0 };
   /** The part of the full size that new packs should have. On a slow link, full packs would exceed their time limit again and again. */
   packShare = 1;
   readonly #objects: ObjectStore;
@@ -129,7 +129,9 @@ export class Store {
   async #counted<T>(request: Promise<T>): Promise<T> {
     this.stats.requests++;
     try {
-      return await request;
+      const result = await request;
+      if (result instanceof Uint8Array) this.stats.downloadedBytes += result.length;
+      return result;
     } catch (error) {
       this.stats.failedRequests++;
       throw error;

@@ -2,30 +2,38 @@
 import type { TopicView } from "../../client/mod.ts";
 import { isOffline } from "../cluster/impaired.ts";
 import { command } from "../framework/declare.ts";
+import { SIZE_COLUMNS, sizeCells, sizesOf, topicSizes } from "./sizes.ts";
 
 export const list = command({
   name: "list",
   summary: "list topics",
+  details: "The sizes are those of one replica. The total size includes the records of a tiered topic that have left the disks.",
   connects: true,
-  json: "an array of name, topicId, isInternal, partitions, replicationFactor, underReplicated, offline",
+  json: "an array of name, topicId, isInternal, partitions, replicationFactor, underReplicated, offline, sizeBytes (local), totalSizeBytes",
   flags: { "internal": { type: "boolean", help: "include internal topics such as __consumer_offsets" } },
   arguments: { pattern: { label: "PATTERN", help: 'only topics that match; "*" matches any text', optional: true, completes: "topic" } },
   examples: [
     { command: "barnabas topic list", does: "all topics of the broker on this machine" },
     { command: "barnabas topic list 'orders-*' --json", does: "matching topics, for a program" },
   ],
-  async run({ clients, out }, { flags, args }) {
+  async run(context, { flags, args }) {
+    const { clients, out } = context;
     const admin = await clients.admin();
     const fits = matcher(args.pattern ?? "*");
-    const topics = (await admin.listTopics({ internal: flags.internal })).filter(({ name }) => fits(name))
-      .toSorted((a, b) => a.name < b.name ? -1 : 1).map(summaryOf);
+    const views = (await admin.listTopics({ internal: flags.internal })).filter(({ name }) => fits(name))
+      .toSorted((a, b) => a.name < b.name ? -1 : 1);
+    const sizes = await topicSizes(context, args.pattern?.split("*")[0] ?? "", flags.internal);
+    const topics = views.map((view) => ({ ...summaryOf(view), ...sizesOf(sizes.get(view.name)) }));
     await out.result(topics, () =>
       out.table(
-        [{ title: "TOPIC" }, { title: "PARTITIONS", align: "right" }, { title: "REPLICAS", align: "right" }, { title: "TROUBLE" }],
-        topics.map(({ name, partitions, replicationFactor, underReplicated, offline }) => [
+        [{ title: "TOPIC" }, { title: "PARTITIONS", align: "right" }, { title: "REPLICAS", align: "right" }, ...SIZE_COLUMNS, {
+          title: "TROUBLE",
+        }],
+        topics.map(({ name, partitions, replicationFactor, underReplicated, offline, ...rest }) => [
           name,
           partitions,
           replicationFactor,
+          ...sizeCells(rest),
           [...(offline > 0 ? [`${offline} offline`] : []), ...(underReplicated > 0 ? [`${underReplicated} under-replicated`] : [])].join(
             ", ",
           ),

@@ -224,7 +224,7 @@ export class LocalPartition implements Partition {
   get sizeBytes(): number {
     return this.#log.sizeBytes;
   }
-  get totalBytes(): number {
+  get totalBytes(): number | null {
     return this.#tiered.totalBytes;
   }
   /** Size of the records that this node has appended as the leader since its start. */

@@ -33,9 +33,9 @@ export class TieredLog {
   get uploadedEnd(): number {
     return isTiered(this.#tier) ? Math.max(this.#log.tier.uploadedEnd, this.#log.logStartOffset) : -1;
   }
-  get totalBytes(): number {
-    if (this.#uploaded === null || this.startOffset >= this.#log.logStartOffset) return this.#log.sizeBytes;
-    return this.#uploaded.bytes + this.#log.bytesFrom(this.#uploaded.endOffset);
+  get totalBytes(): number | null {
+    if (this.startOffset >= this.#log.logStartOffset) return this.#log.sizeBytes;
+    return this.#uploaded && this.#uploaded.bytes + this.#log.bytesFrom(this.#uploaded.endOffset);
   }
 
   /** Returns whether the bucket may be ahead of the log, because of an unclean election. */

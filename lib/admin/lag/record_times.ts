@@ -21,6 +21,8 @@ const CACHED_MAX = 20_000;
 const CONCURRENT_READS = 4;
 /** Size of a read: enough to pass many transaction markers. The first batch is always whole. */
 const READ_BYTES = 4_096;
+/** Time that all ranges together may wait for the bucket. The downloads continue, so that the next call finds their records. */
+const BUCKET_WAIT_MS = 300;
 const READS_PER_RANGE = 3;
 const DECOMPRESSED_BYTES_MAX = 4 << 20;
 
@@ -50,11 +52,14 @@ export class RecordTimes {
       if (cached !== undefined) this.#remember(key, cached);
       else if (missing.length < readsMax) missing.push([key, ranges[at]!]);
     }
+    const bucketWaitEndsAt = clock.mono() + BUCKET_WAIT_MS;
     const queue = missing.values();
     await Promise.all(Array.from({ length: CONCURRENT_READS }, async () => {
       for (const [key, range] of queue) {
         if (clock.mono() >= deadline.at) return;
-        const time = await this.#read(range, { caller: NODE_CALLER, deadline });
+        const isTiered = image.topics.get(range.topic)?.tiers !== undefined;
+        const wait = isTiered ? { waitMs: Math.max(0, Math.ceil(bucketWaitEndsAt - clock.mono())) } : {};
+        const time = await this.#read({ ...range, ...wait }, { caller: NODE_CALLER, deadline });
         times.set(key, time);
         if (time !== null && time !== Infinity) this.#remember(key, time);
       }
@@ -73,9 +78,9 @@ export class RecordTimes {
   }
 
   /** Returns Infinity if the range has only transaction markers, and null if it cannot be read. */
-  async #read({ topic, partition, from, end }: UnreadRange, call: Call): Promise<number | null> {
+  async #read({ from, end, ...rest }: UnreadRange & { readonly waitMs?: number }, call: Call): Promise<number | null> {
     for (let reads = 0; reads < READS_PER_RANGE && from < end; reads++) {
-      const range = { topic, partition, from, maxBytes: READ_BYTES, isCommittedOnly: false };
+      const range = { ...rest, from, maxBytes: READ_BYTES, isCommittedOnly: false };
       const batches = await readBatches(this.#services, range, call).catch((error) => {
         if (isUnexpected(error)) throw error;
         return null;

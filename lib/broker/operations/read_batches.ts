@@ -29,6 +29,8 @@ export interface BatchRange extends PartitionName {
   readonly maxBytes: number;
   /** Whether to hide aborted transactions and stop before the first open one. */
   readonly isCommittedOnly: boolean;
+  /** Ends the wait for memory or for the bucket before the deadline. */
+  readonly waitMs?: number;
 }
 
 export interface ReadBatch {
@@ -39,15 +41,7 @@ export interface ReadBatch {
 }
 
 /** Returns the next batches, or none at the end of the readable log. @throws {DeadlineExceeded} */
-export async function readBatches(services: Services, range: BatchRange, call: Call): Promise<Row<readonly ReadBatch[]>> {
-  const { topic, partition, from } = range;
-  const row = await fetchBatches(services, range, call);
-  if (!row.ok || row.value.length > 0 || from >= (services.partitions.byName(topic, partition)?.localStartOffset ?? 0)) return row;
-  const why = 'the records are only in the bucket, which has not sent them in time. Try again, or check "barnabas bucket status"';
-  return refused("KAFKA_STORAGE_ERROR", `Cannot read partition ${partition} of "${topic}" at offset ${from}: ${why}`);
-}
-
-function fetchBatches(services: Services, range: BatchRange, call: Call): Promise<Row<readonly ReadBatch[]>> {
+export function readBatches(services: Services, range: BatchRange, call: Call): Promise<Row<readonly ReadBatch[]>> {
   const { topic, partition, from, maxBytes, isCommittedOnly } = range;
   const unused = {
     currentLeaderEpoch: -1,
@@ -60,7 +54,7 @@ function fetchBatches(services: Services, range: BatchRange, call: Call): Promis
     clusterId: null,
     replicaId: -1,
     replicaState: { replicaId: -1, replicaEpoch: -1 },
-    maxWaitMs: WAIT_MS,
+    maxWaitMs: range.waitMs ?? WAIT_MS,
     minBytes: 0,
     maxBytes,
     isolationLevel: isCommittedOnly ? 1 : 0,
@@ -70,24 +64,37 @@ function fetchBatches(services: Services, range: BatchRange, call: Call): Promis
     forgottenTopicsData: [],
     rackId: "",
   };
-  return services.execute(Fetch, FETCH_VERSION, request, call, (response) => batchesOf(response, range));
+  return services.execute(Fetch, FETCH_VERSION, request, call, (response) => batchesOf(services, response, range));
+}
+
+/** Returns whether an empty result may be due to the bucket. Only the leader knows which records have left its disk. */
+function mayBeInBucket({ partitions, controller }: Services, { topic, partition, from }: BatchRange): boolean {
+  const replica = partitions.byName(topic, partition);
+  return replica?.isLeader ? from < replica.localStartOffset : controller.image.topics.get(topic)?.tiers !== undefined;
 }
 
 function batchesOf(
+  services: Services,
   { errorCode: requestError, responses }: FetchResponse,
-  { topic, partition, from }: BatchRange,
+  range: BatchRange,
 ): Row<readonly ReadBatch[]> {
+  const action = `Cannot read partition ${range.partition} of "${range.topic}" at offset ${range.from}`;
   const row = responses[0]?.partitions[0];
   const error = errorName(requestError || row!.errorCode);
   if (error !== "NONE") {
-    const action = `Cannot read partition ${partition} of "${topic}" at offset ${from}`;
     // For a user, CORRUPT_MESSAGE would mean that the request is damaged.
     if (error === "CORRUPT_MESSAGE") return refused("KAFKA_STORAGE_ERROR", `${action}: the log is damaged, see the broker's log`);
     return refused(error, `${action}: ${kafkaError(error).text}`);
   }
-  const { records, abortedTransactions } = row!;
+  const { records, abortedTransactions, lastStableOffset = -1 } = row!;
   // Copies the records, because the log reuses its buffers.
   const whole = new Uint8Array(records instanceof Uint8Array ? records : Buffer.concat(records ?? []));
+  if (whole.length === 0 && range.from < lastStableOffset && mayBeInBucket(services, range)) {
+    return refused(
+      "KAFKA_STORAGE_ERROR",
+      `${action}: the bucket has not sent the records in time. Try again, or check "barnabas bucket status"`,
+    );
+  }
   const aborted = new AbortedTransactions(abortedTransactions ?? []);
   const batches: ReadBatch[] = [];
   forEachBatch(whole, (at) => {

@@ -6,11 +6,13 @@ import { isKafkaError } from "../framework/errors.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { Progress } from "../framework/progress.ts";
 import { chosenPartitions } from "../partitions.ts";
+import { waitsForBucket } from "../topic/sizes.ts";
 import { type DECODE_FLAGS, decoderOf } from "./decoding.ts";
 import { Printer, writerOf } from "./printer.ts";
 
 /** Maximum number of acquired records. If the output fails, each of them loses one attempt. */
 const RECORDS_MAX = 100;
+const NOT_DOWNLOADED = 'Cannot read to the end: old records have not arrived from the bucket. Check "barnabas bucket status"';
 
 interface ShareFlags extends FlagValues<typeof DECODE_FLAGS>, Readonly<Record<keyof ReturnType<typeof refusals>, string | null>> {
   readonly "follow": boolean;
@@ -72,17 +74,26 @@ export async function printShared(context: Context, flags: ShareFlags, topics: r
     if (!reported.has(error)) out.error(error.message);
     reported.add(error);
   };
+  const endUnlessWaiting = async () => {
+    const idleSince = printedAt;
+    const isWaiting = (await Promise.all(topics.map((topic) => waitsForBucket(context, groupId, topic)))).includes(true);
+    if (printedAt !== idleSince) return;
+    if (!isWaiting) ended.resolve();
+    else if (clock.mono() - printedAt >= clients.timeoutMs) fail(new CommandFailed(NOT_DOWNLOADED));
+  };
+  let checking: Promise<unknown> | null = null;
   // Prints one record after another. After a failure, all further handlers throw too, which releases their records.
   let printed = Promise.resolve();
   const worker = await clients.worker({ groupId, topics, concurrency: RECORDS_MAX }, (job) => printed = printed.then(() => print(job)), {
     onError,
     // Starts with one record, so that an output that fails at once costs only one attempt.
     jobsLeft: () => failures.length > 0 ? 0 : Math.min(progress.records + 1, (flags.count ?? Infinity) - progress.records),
-    onIdle: () => flags.follow || ended.resolve(),
+    onIdle: () => flags.follow || (checking ??= endUnlessWaiting().catch(fail).finally(() => checking = null)),
   });
   context.interrupted.addEventListener("abort", () => ended.resolve());
   if (!context.interrupted.aborted) await Promise.race([worker.start().then(() => ended.promise), ended.promise]);
   await worker.close();
+  await checking;
   progress.end();
   if (!host.isOutTerminal) out.note(progress.summary());
   if (failures.length > 0) throw failures[0];

@@ -1,10 +1,9 @@
-/** Reads the sizes of topics and partitions from the HTTP API. Kafka's protocol does not tell the size of the records in a bucket. */
+/** Asks the HTTP API which part of a topic is on the disks, and which only in the bucket. Kafka's protocol does not tell the sizes. */
 import type { Responses } from "../../admin/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { sizeText } from "../framework/values.ts";
 import { sendOverKafka } from "../http/over_kafka.ts";
-import { jsonIn } from "../http/url.ts";
 
 export type Sizes = Pick<Responses.TopicSummary, "sizeBytes" | "totalSizeBytes">;
 
@@ -26,7 +25,25 @@ export async function partitionSizes(context: Context, topic: string) {
   return { ofTopic: sizesOf(pages[0]), partitions: pages.flatMap(({ partitions }) => partitions) };
 }
 
-/** Ends at the first failure, so that the sizes show as unknown. The commands must also work with Apache Kafka, and with `--admin none`. */
+/** Returns whether a share group has waiting records that may be only in the bucket. A fetch cannot tell them from the end of the log. */
+export async function waitsForBucket(context: Context, groupId: string, topic: string): Promise<boolean> {
+  const { partitions: logs } = await partitionSizes(context, topic);
+  if (logs.every(({ startOffset, localStartOffset = startOffset }) => startOffset === localStartOffset)) return false;
+  const queue = await ask<Responses.QueueDetail>(context, `/v1/queues/${encodeURIComponent(groupId)}`);
+  const waiting = queue?.partitions.filter((row) => row.topic === topic && row.waiting !== 0) ?? [];
+  return waiting.some(({ partition, startOffset }) => startOffset < (logs[partition]?.localStartOffset ?? 0));
+}
+
+/** Returns null after a failure. The commands must also work with Apache Kafka, and with `--admin none`. */
+async function ask<Body>(context: Context, path: string): Promise<Body | null> {
+  const reply = await sendOverKafka(context, "admin", path).catch((error: unknown) => {
+    if (error instanceof CommandFailed) return null;
+    throw error;
+  });
+  return reply?.status === 200 ? JSON.parse(reply.text) as Body : null;
+}
+
+/** Ends at the first failure, so that the sizes show as unknown. */
 async function pagesOf<Page extends { readonly nextCursor: string | null }>(
   context: Context,
   path: string,
@@ -35,12 +52,8 @@ async function pagesOf<Page extends { readonly nextCursor: string | null }>(
   const pages: Page[] = [];
   const params = new URLSearchParams({ ...query, limit: "1000" });
   for (;;) {
-    const reply = await sendOverKafka(context, "admin", `${path}?${params}`).catch((error: unknown) => {
-      if (error instanceof CommandFailed) return null;
-      throw error;
-    });
-    if (reply?.status !== 200) return pages;
-    const page = jsonIn<Page>(reply.text) as Page;
+    const page = await ask<Page>(context, `${path}?${params}`);
+    if (page === null) return pages;
     pages.push(page);
     if (page.nextCursor === null) return pages;
     params.set("cursor", page.nextCursor);

@@ -37,6 +37,9 @@ export const READ_UNCOMMITTED = 0;
 export const READ_COMMITTED = 1;
 /** Time for a request with all its retries, in request timeouts. One timeout can pass at a leader that has lost power. */
 const TIMEOUTS_MAX = 4;
+/** The records exist, but the leader may have to download them from its bucket. */
+const FETCH_WAIT_MS = 500;
+const NO_RECORDS = "the leader has sent no records. It may have just been elected, or be unable to read its bucket";
 
 export type Fetched = Infer<typeof Fetch.response>["responses"][number]["partitions"][number];
 
@@ -128,7 +131,7 @@ export function fetchAt(
 ) {
   const { topic, topicId, partition } = place;
   const partitions = [{ partition, fetchOffset, lastFetchedEpoch, partitionMaxBytes }];
-  const request = { maxWaitMs: 0, minBytes: 1, isolationLevel, topics: [{ topic, topicId: topicId as Uuid, partitions }] };
+  const request = { maxWaitMs: FETCH_WAIT_MS, minBytes: 1, isolationLevel, topics: [{ topic, topicId: topicId as Uuid, partitions }] };
   const action = `read "${nameOf(place)}" at offset ${fetchOffset}`;
   return atLeader(requests, place, "read", async (node, deadline) => {
     const row = topicsIn(await requests.cluster.call(node, Fetch, request, { deadline }), action)[0]?.partitions[0];
@@ -136,8 +139,7 @@ export function fetchAt(
     if (errorName(row.errorCode) === "OFFSET_OUT_OF_RANGE" || row.divergingEpoch.endOffset >= 0) return null;
     expectNoError(row.errorCode, action);
     const records = row.records ?? new Uint8Array(0);
-    // A new leader needs a moment to learn which records are committed.
-    if (wholeBatchAt(records, 0) === 0) throw failureOf("OFFSET_NOT_AVAILABLE", action);
+    if (wholeBatchAt(records, 0) === 0) throw failureOf("OFFSET_NOT_AVAILABLE", action, NO_RECORDS);
     return { ...row, records };
   });
 }

@@ -127,8 +127,8 @@ export async function changeTopic(session: Session, name: string, changes: reado
     throw new TransferFailed(`Cannot copy "${name}": ${why}. Change this setting in the source, or leave the topic out`);
   }
   for (const text of refused.map(textOf)) {
-    const effect = text === `${TIERING}=true` ? ". Without a bucket, its disks must hold all records" : "";
-    session.notes.leaveOut(`Left out the setting "${text}", which the target does not accept${effect}`, [name]);
+    if (text === `${TIERING}=true`) session.notes.add(`The target does not accept "${text}", so its disks must hold all records`, [name]);
+    else session.notes.leaveOut(`Left out the setting "${text}", which the target does not accept`, [name]);
   }
   return refused;
 }

@@ -2,6 +2,7 @@
 import { type Call, readBatches, type Services } from "../../../broker/mod.ts";
 import { forEachRecord, hasLogAppendTime, readBatchHeader, type RecordFilter, type RecordView } from "../../../protocol/mod.ts";
 import { JSON_COPIES, parsedBytesOf } from "../../memory_use.ts";
+import type { Partition } from "../../../replication/types.ts";
 import { Refused } from "../status.ts";
 import { decodeRecord, headerCountOf, HEADERS_MAX, type PeekedRecord, recordsOf } from "./peek.ts";
 import { decodedBytesOf, recordJson } from "./record_json.ts";
@@ -19,6 +20,8 @@ const SLICE_RECORDS = 512;
 const COST_MAX = 2_500_000;
 /** Size at which a key, a value or the list of headers is truncated. */
 export const SHOWN_BYTES = 16 * 1024;
+/** Time after which a partition counts as unavailable if the bucket does not send its records. */
+export const BUCKET_WAIT_MS = 5_000;
 const SHOWN_HEADERS = 100;
 const SKIPPED_MAX = 10;
 
@@ -54,6 +57,7 @@ export class PartitionScan {
   /** Rank of the latest examined record. Further matches of this partition are expected after it. */
   rank = -Number.MAX_VALUE;
   readonly #context: ScanContext;
+  readonly #local: Partition;
   readonly #isForward: boolean;
   #bytes = 0;
   #readBytes = READ_BYTES_MIN;
@@ -61,10 +65,15 @@ export class PartitionScan {
   #span: number;
 
   /** `start` and `end` enclose the offsets that remain. */
-  constructor(context: ScanContext, readonly partition: number, public start: number, public end: number) {
+  constructor(context: ScanContext, local: Partition, public start: number, public end: number) {
     this.#context = context;
+    this.#local = local;
     this.#isForward = context.query.order === "oldest";
     this.#span = context.recordsMax;
+  }
+
+  get partition(): number {
+    return this.#local.partition;
   }
 
   get isDone(): boolean {
@@ -73,6 +82,11 @@ export class PartitionScan {
 
   get isFull(): boolean {
     return this.records.length >= this.#context.recordsMax || this.#bytes >= this.#context.bytesMax;
+  }
+
+  /** Returns false if the next step would wait for the bucket, and begins that download. */
+  prepare(): boolean {
+    return this.#local.prepareRead(this.#isForward ? this.start : this.end - 1);
   }
 
   /** Examines the next batches, until the monotonic time `stopAt` at most. Always advances by at least one offset. @throws {Refused} */
@@ -100,7 +114,8 @@ export class PartitionScan {
   async #read(from: number): Promise<readonly Batch[]> {
     const { services, topic, query, call } = this.#context;
     const isCommittedOnly = query.isolation === "read_committed";
-    const read = await readBatches(services, { topic, partition: this.partition, from, maxBytes: this.#readBytes, isCommittedOnly }, call);
+    const range = { topic, partition: this.partition, from, maxBytes: this.#readBytes, isCommittedOnly };
+    const read = await readBatches(services, from < this.#local.localStartOffset ? { ...range, waitMs: BUCKET_WAIT_MS } : range, call);
     if (!read.ok) throw new Refused(read.error, read.message);
     return read.value;
   }
@@ -108,7 +123,9 @@ export class PartitionScan {
   /** Returns the last batches of the range, newest first. A log can only be read forward, so this guesses where they begin. */
   async #readBackward(): Promise<readonly Batch[]> {
     for (;; this.#span = Math.ceil(this.#span / 8)) {
-      const from = Math.max(this.start, this.end - this.#span);
+      // The records on the disk must not wait for the bucket.
+      const { localStartOffset } = this.#local;
+      const from = Math.max(this.start, this.end - this.#span, this.end > localStartOffset ? localStartOffset : 0);
       let batches: Batch[] = [];
       let next = from;
       for (let reads = 0; reads < READS_MAX && next < this.end; reads++) {

@@ -10,7 +10,7 @@ import type { Problem } from "../../problem.ts";
 import { checkEndIsKnown, led } from "../responsible_node.ts";
 import { Refused } from "../status.ts";
 import { encodeCursor, type Range } from "./cursor.ts";
-import { PartitionScan, type ScanContext, SHOWN_BYTES } from "./partition_scan.ts";
+import { BUCKET_WAIT_MS, PartitionScan, type ScanContext, SHOWN_BYTES } from "./partition_scan.ts";
 import { readableEnd } from "./peek.ts";
 import { withReadMemory } from "./read_memory.ts";
 import { SchemaDecoder } from "../../../registry/records/mod.ts";
@@ -147,10 +147,20 @@ export class Scanner {
         else if (query.offset !== undefined) end = Math.min(end, query.offset + 1);
       }
       start = Math.min(Math.max(start, local.logStartOffset), local.highWatermark);
-      return { local, start, end: Math.max(start, Math.min(end, readable)) };
+      end = Math.max(start, Math.min(end, readable));
+      if (start < end) await this.#download(local, query.order === "oldest" ? start : end - 1, deadline);
+      return { local, start, end };
     } catch (error) {
       return failed(range, failureOf(error));
     }
+  }
+
+  /** Waits for the bucket before a step takes its place in the queue. Otherwise a failing bucket would hold up all other searches. */
+  async #download(local: Partition, fetchOffset: number, deadline: Deadline): Promise<void> {
+    if (local.prepareRead(fetchOffset)) return;
+    const until = narrow(deadline, "bucket.download", this.#services.io.clock.mono(), BUCKET_WAIT_MS);
+    const { records } = await local.read({ fetchOffset, maxBytes: 0, atLeastOne: false, reader: "consumer" }, until);
+    records.bufferRef.release();
   }
 
   async #waitForRecords(ranges: readonly OpenRange[], { query, waitMs }: ScanRequest, { deadline }: Call): Promise<void> {
@@ -186,7 +196,7 @@ export class Scanner {
       unpackedBytesMax,
       pause: () => clock.mono() < turnEndsAt ? null : nextTurn(),
     };
-    const scans = ranges.map(({ local, start, end }) => new PartitionScan(context, local.partition, start, end));
+    const scans = ranges.map(({ local, start, end }) => new PartitionScan(context, local, start, end));
     const failures = new Map<PartitionScan, Scanned["failure"]>();
     const step = (scan: PartitionScan, stopAt: number) => scan.step(stopAt).catch((error) => void failures.set(scan, failureOf(error)));
     const stopAt = clock.mono() + SCAN_MS;
@@ -194,7 +204,7 @@ export class Scanner {
     for (const scan of scans) if (!scan.isDone) await step(scan, clock.mono() + SCAN_MS / share);
     while (clock.mono() < stopAt) {
       const [next] = scans.filter((scan) => !scan.isDone && !failures.has(scan)).sort((a, b) => a.rank - b.rank);
-      if (next === undefined || next.isFull) break;
+      if (next === undefined || next.isFull || !next.prepare()) break;
       await step(next, stopAt);
     }
     return scans.map((scan, at) => {

@@ -70,8 +70,9 @@ const COLUMNS: readonly Column<Partition>[] = [
   figure("Records", 130, recordsIn),
 ];
 const LOCAL_COLUMNS: typeof COLUMNS = [...COLUMNS, figure("Size", 100, ({ sizeBytes }) => sizeBytes, formatBytes)];
+/** Makes room by leaving out two columns that follow from the others. */
 const TIERED_COLUMNS: typeof COLUMNS = [
-  ...COLUMNS,
+  ...COLUMNS.filter(({ label }) => label !== "In sync" && label !== "Records"),
   figure("Local start", 130, ({ localStartOffset }) => localStartOffset),
   figure("Local size", 100, ({ sizeBytes }) => sizeBytes, formatBytes),
   figure("Total size", 100, ({ totalSizeBytes }) => totalSizeBytes, formatBytes),

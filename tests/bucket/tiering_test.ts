@@ -356,6 +356,7 @@ test("retention by size counts each record once, whoever leads (KAFKA-20732)", a
   for (const [at, value] of values.entries()) {
     await write(cluster, "orders", value);
     if (at === 3) await cluster.stop(1);
+    await cluster.node(2).controller.catchUp(cluster.node(2).services.io.deadlines.in("election", 20_000));
     await copyAll(cluster);
     expect(leaderOf(cluster).logStartOffset).toBeLessThanOrEqual(Math.max(0, at - 2));
   }

@@ -4,6 +4,7 @@ import { NODE_CALLER, readBatches } from "../../lib/broker/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { useSteadyClock } from "../support/steady_clock.ts";
 import { copyAll, deadlineOf, read, useBuckets, write } from "./clusters.ts";
 import { cli, output, replicaOn, startTiered, writeToBucket } from "./tiered_topic.ts";
 
@@ -55,6 +56,7 @@ test("the total size is unknown after a start, until the controller has read the
 });
 
 test("a search finds old records, or names the partition that it cannot read", async () => {
+  using _clock = useSteadyClock();
   await using cluster = await start(3);
   await whileFailing(async () => {
     for (const node of cluster.ids) {
@@ -88,6 +90,7 @@ test("readBatches() reports a failing bucket also on a node without a replica", 
 });
 
 test("the lag counts old records, and only their age needs the bucket", async () => {
+  using _clock = useSteadyClock();
   await using cluster = await start();
   await output(cluster, "group reset-offsets billing --topic orders --to earliest --execute --yes");
   const offsets = async () => (await ask(cluster, 1, "GET", "/groups/billing/offsets")).body.offsets;
@@ -97,6 +100,7 @@ test("the lag counts old records, and only their age needs the bucket", async ()
 });
 
 test("a share group gets old records, and skips none while the bucket fails", async () => {
+  using _clock = useSteadyClock();
   await using cluster = await start();
   await output(cluster, "config set group/workers share.auto.offset.reset=earliest");
   const failed = await whileFailing(() => cli(cluster, "consume orders --share workers --timeout 3s"));
@@ -105,6 +109,7 @@ test("a share group gets old records, and skips none while the bucket fails", as
 });
 
 test("a backup fails without the old records, and is restored into a cluster without a bucket", async () => {
+  using _clock = useSteadyClock();
   await using cluster = await start();
   const directory = `${newBucket().folder}/backup`;
   const failed = await whileFailing(() => cli(cluster, `backup ${directory} --timeout 1s`));

@@ -127,7 +127,7 @@ export async function runWith(world: World, ...args: readonly string[]): Promise
     cluster: async () => given("cluster", world.cluster),
     clusterId: async () => "fake-id",
     entryPoint: async () =>
-      given("cluster", world.cluster ?? { call: () => Promise.reject(failureOf("UNSUPPORTED_VERSION", "use the API")) }),
+      given("cluster", { call: () => Promise.reject(failureOf("UNSUPPORTED_VERSION", "use the API")), ...world.cluster }),
     producer: async (options) => {
       world.onProducer?.(options);
       return given("producer", world.producer);

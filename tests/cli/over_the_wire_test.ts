@@ -32,7 +32,7 @@ const id = expect.stringMatching(/^[\w-]{22}$/);
 describe("barnabas topic", () => {
   test("lists, describes, changes, extends and deletes", async () => {
     expect((await cli("topic", "list")).out).toMatch(
-      /^TOPIC +PARTITIONS +REPLICAS +TROUBLE\n(?:clicks +1 +1 +-\n)(?:.*\n)*orders +2 +1 +-\n/,
+      /^TOPIC +PARTITIONS +REPLICAS +LOCAL SIZE +TOTAL SIZE +TROUBLE\n(?:clicks +1 +1 +0 B +0 B +-\n)(?:.*\n)*orders +2 +1 +0 B +0 B +-\n/,
     );
     expect(await cli("topic", "create", "made", "-p", "3", "-c", "retention.ms=60000")).toEqual({
       out: "",

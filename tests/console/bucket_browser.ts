@@ -44,14 +44,14 @@ test("an administrator gets a deleted topic back from the bucket", async () => {
 });
 
 test("the views of a tiered topic show its local and its total size", async () => {
-  await using cluster = await startTiered(newBucket(), ["a".repeat(3_000), "b"], 3);
+  await using cluster = await startTiered(newBucket(), ["a".repeat(300), "b"], 3);
   await write(cluster, "orders", "c");
   await using page = await openConsole(`http://127.0.0.1:${cluster.node(1).adminAddress!.port}/`);
   await open(page, "Topics");
-  await page.getByRole("row", { name: /orders.* 3 69 B 3\.1 KiB$/ }).waitFor();
+  await page.getByRole("row", { name: /orders.* 3 69\sB 508\sB$/ }).waitFor();
   await checkView(page, "topics-tiered");
   await page.getByRole("link", { name: "orders" }).click();
   await page.getByRole("link", { name: "Partitions" }).click();
-  await page.getByRole("row", { name: / 0 3 3 2 69 B 3\.1 KiB$/ }).waitFor();
+  await page.getByRole("row", { name: / 0 3 2 69\sB 508\sB$/ }).waitFor();
   await checkView(page, "topic-tiered");
 });

@@ -31,7 +31,7 @@ export async function waitsForBucket(context: Context, groupId: string, topic: s
   if (logs.every(({ startOffset, localStartOffset = startOffset }) => startOffset === localStartOffset)) return false;
   const queue = await ask<Responses.QueueDetail>(context, `/v1/queues/${encodeURIComponent(groupId)}`);
   const waiting = queue?.partitions.filter((row) => row.topic === topic && row.waiting !== 0) ?? [];
-  return waiting.some(({ partition, startOffset }) => startOffset < (logs[partition]?.localStartOffset ?? 0));
+  return waiting.some(({ partition, oldestOffset }) => (oldestOffset ?? 0) < (logs[partition]?.localStartOffset ?? 0));
 }
 
 /** Returns null after a failure. The commands must also work with Apache Kafka, and with `--admin none`. */

@@ -7,6 +7,7 @@ import {
   atLeaders,
   expectNoError,
   failureOf,
+  KafkaError,
   listOffsets,
   partitionKey,
   succeeded,
@@ -131,16 +132,21 @@ export function fetchAt(
 ) {
   const { topic, topicId, partition } = place;
   const partitions = [{ partition, fetchOffset, lastFetchedEpoch, partitionMaxBytes }];
-  const request = { maxWaitMs: FETCH_WAIT_MS, minBytes: 1, isolationLevel, topics: [{ topic, topicId: topicId as Uuid, partitions }] };
+  const maxWaitMs = Math.min(FETCH_WAIT_MS, Math.floor(requests.cluster.options.requestTimeoutMs / 2));
+  const request = { maxWaitMs, minBytes: 1, isolationLevel, topics: [{ topic, topicId: topicId as Uuid, partitions }] };
   const action = `read "${nameOf(place)}" at offset ${fetchOffset}`;
+  let noRecords: KafkaError | null = null;
   return atLeader(requests, place, "read", async (node, deadline) => {
     const row = topicsIn(await requests.cluster.call(node, Fetch, request, { deadline }), action)[0]?.partitions[0];
     if (row === undefined) throw failureOf("UNKNOWN_SERVER_ERROR", action, "it is missing in the broker's response");
     if (errorName(row.errorCode) === "OFFSET_OUT_OF_RANGE" || row.divergingEpoch.endOffset >= 0) return null;
     expectNoError(row.errorCode, action);
     const records = row.records ?? new Uint8Array(0);
-    if (wholeBatchAt(records, 0) === 0) throw failureOf("OFFSET_NOT_AVAILABLE", action, NO_RECORDS);
+    if (wholeBatchAt(records, 0) === 0) throw noRecords = failureOf("OFFSET_NOT_AVAILABLE", action, NO_RECORDS);
     return { ...row, records };
+  }).catch((error: unknown) => {
+    // The time usually ends during the wait of the last attempt.
+    throw error instanceof KafkaError && error.error === "REQUEST_TIMED_OUT" ? noRecords ?? error : error;
   });
 }
 

@@ -34,6 +34,12 @@ export const Queue = z.object({
   deadLetterProblem: field(z.string().nullable(), "Why dead letters cannot be written, and what to do", null),
 }).openapi("Queue");
 
+const oldestOffset = field(
+  z.int().min(-1).nullable(),
+  "First record that is waiting or in progress, or -1; null if the leader is not available",
+  7,
+);
+
 export const QueueDetail = Queue.extend({
   settings: field(
     z.object({
@@ -46,7 +52,11 @@ export const QueueDetail = Queue.extend({
     "The most important settings of the group",
     { lockMs: 30000, deliveriesMax: 5, backoffMs: 1000, backoffMaxMs: 3600000, isDelayed: false },
   ),
-  partitions: field(z.array(z.object({ topic: topicName, partition: partitionIndex, ...FIGURES })), "Ordered by topic and partition", []),
+  partitions: field(
+    z.array(z.object({ topic: topicName, partition: partitionIndex, ...FIGURES, oldestOffset })),
+    "Ordered by topic and partition",
+    [],
+  ),
   members: field(
     z.array(z.object({
       memberId: text("Member id", "5f0cQm1kTn2aZ8bXk9LwYg"),

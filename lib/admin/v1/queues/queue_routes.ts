@@ -117,7 +117,12 @@ async function detailOf(history: History, id: string, call: Call): Promise<z.inp
     ...queue,
     deadLetterProblem: queue.deadLetterProblem ?? [...problems].find((problem) => problem !== null) ?? null,
     settings: { lockMs, deliveriesMax, backoffMs, backoffMaxMs, isDelayed },
-    partitions: visible.map((row) => ({ topic: row.topic, partition: row.partition, ...figuresOf([row]) })),
+    partitions: visible.map((row) => ({
+      topic: row.topic,
+      partition: row.partition,
+      ...figuresOf([row]),
+      oldestOffset: row.backlog?.oldestOffset ?? null,
+    })),
     members: members.map(({ memberId, clientId, clientHost }) => ({ memberId, clientId, clientHost })),
   };
 }

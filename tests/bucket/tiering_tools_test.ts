@@ -108,6 +108,21 @@ test("a share group gets old records, and skips none while the bucket fails", as
   expect(await output(cluster, "consume orders --share workers")).toBe("tea\nmilk\nnew tea\n");
 });
 
+test("a redrive sends back the dead letters that have left the disks", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await start();
+  await output(cluster, "config set broker log.remote.storage.enable=true log.local.retention.bytes=0");
+  await output(cluster, "queue create workers --topic orders");
+  const post = (path: string, body = {}) => ask(cluster, 1, "POST", `/queues/workers/${path}`, body);
+  const { body: { records: [{ receipt }] } } = await post("receive", { topics: ["orders"], maxRecords: 1, waitMs: 20_000 });
+  expect(await post("acknowledge", { receipts: [receipt], action: "reject" })).toMatchObject({ status: 200 });
+  while ((await ask(cluster, 1, "GET", "/queues/workers")).body.dead !== 1);
+  await copyAll(cluster, () => cluster.node(1).services.partitions.byName("dlq.workers", 0)?.localStartOffset === 1);
+  expect((await whileFailing(() => post("dead-letters/redrive"))).body).toMatchObject({ detail: expect.stringContaining("bucket") });
+  expect((await post("dead-letters/redrive")).body).toMatchObject({ finished: 1, remaining: 0 });
+  expect(await read(cluster, "orders")).toEqual([...ALL, "3:tea"]);
+});
+
 test("a backup fails without the old records, and is restored into a cluster without a bucket", async () => {
   using _clock = useSteadyClock();
   await using cluster = await start();

@@ -152,7 +152,18 @@ describe("barnabas topic", () => {
     expect(ended.error).toBe('Error: There is no topic "nope": "barnabas topic list" lists the existing ones\n');
     expect(ended.code).toBe(1);
     const json = JSON.parse((await runWith({ admin, cluster }, "topic", "describe", "orders", "nope", "--json")).out);
-    expect(json[0].partitions[1]).toEqual({ partition: 1, leader: 1, leaderEpoch: 0, replicas: [1, 2], isr: [1], start: 10, end: 20 });
+    expect(json[0].partitions[1]).toEqual({
+      partition: 1,
+      leader: 1,
+      leaderEpoch: 0,
+      replicas: [1, 2],
+      isr: [1],
+      start: 10,
+      end: 20,
+      localStart: null,
+      sizeBytes: null,
+      totalSizeBytes: null,
+    });
     expect(json[1]).toEqual({ name: "nope", ok: false, error: "UNKNOWN_TOPIC_OR_PARTITION", message: 'There is no topic "nope"' });
   });
 

@@ -40,13 +40,36 @@ describe("barnabas topic", () => {
       code: 0,
     });
     expect(await json("topic", "list", "ma*")).toEqual([
-      { name: "made", topicId: id, isInternal: false, partitions: 3, replicationFactor: 1, underReplicated: 0, offline: 0 },
+      {
+        name: "made",
+        topicId: id,
+        isInternal: false,
+        partitions: 3,
+        replicationFactor: 1,
+        underReplicated: 0,
+        offline: 0,
+        sizeBytes: 0,
+        totalSizeBytes: 0,
+      },
     ]);
     expect(await json("topic", "describe", "made")).toEqual([{
       name: "made",
       topicId: id,
       isInternal: false,
-      partitions: [0, 1, 2].map((partition) => ({ partition, leader: 1, leaderEpoch: 0, replicas: [1], isr: [1], start: 0, end: 0 })),
+      sizeBytes: 0,
+      totalSizeBytes: 0,
+      partitions: [0, 1, 2].map((partition) => ({
+        partition,
+        leader: 1,
+        leaderEpoch: 0,
+        replicas: [1],
+        isr: [1],
+        start: 0,
+        end: 0,
+        localStart: 0,
+        sizeBytes: 0,
+        totalSizeBytes: 0,
+      })),
       configs: [{ name: "retention.ms", value: "60000", source: "topic", noEffect: null }],
       impaired: [],
     }]);

@@ -42,7 +42,8 @@ onEachCluster((bootstrap) => {
     const topic = await topicOf("topic", "-p", "2", "-c", "retention.ms=3600000");
     expect(await cli(["topic", "create", topic])).toMatchObject({ code: 1, error: expect.stringContaining("TOPIC_ALREADY_EXISTS") });
     expect(await cli(["topic", "create", topic, "--if-not-exists"])).toMatchObject({ code: 0 });
-    expect(await json("topic", "list", topic)).toEqual([
+    // Only Barnabas reports the sizes.
+    expect(await json("topic", "list", topic)).toMatchObject([
       { name: topic, topicId: id, isInternal: false, partitions: 2, replicationFactor: 1, underReplicated: 0, offline: 0 },
     ]);
     const [described] = await json("topic", "describe", topic);

@@ -6,10 +6,12 @@ import { type Call, type PartitionId, type Services, writeBatch } from "../../..
 import { encodeBatch, kafkaError } from "../../../protocol/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
 import type { QueueState } from "../../lag/queues.ts";
+import { BUCKET_WAIT_MS } from "../records/partition_scan.ts";
 import { type PeekedRecord, sizeOf } from "../records/peek.ts";
 import { Refused } from "../status.ts";
 import { factsOf, type Origin, Originals } from "./dead_letters.ts";
 import { Member, partitionsOf, RECORD_BYTES, type Taken } from "./member.ts";
+import { queueNamed } from "./queue.ts";
 
 /** Time after which a request that has made progress ends, so that it delays no stop. */
 const REQUEST_MS = 2_000;
@@ -66,8 +68,22 @@ export class Redrive {
 
   /** Handles the next letters of a partition. Returns false if there were none before `end`. */
   async #round(id: PartitionId, end: number): Promise<boolean> {
-    const wanted = { partitions: [id], maxRecords: LETTERS_PER_ROUND, waitMs: 0 };
-    return await this.#member.take(wanted, async (taken, unpackedBytesMax) => {
+    const hasLetters = await this.#take(id, end, 0);
+    if (hasLetters !== null || this.#services.controller.image.topicById(id.topicId)?.tiers === undefined) return hasLetters ?? false;
+    // Letters that have left the disks arrive only after a download.
+    const { deadLetters } = await queueNamed(this.#services, this.#queue.groupId, this.#call);
+    const backlog = deadLetters.find(({ partition }) => partition === id.partition)?.backlog;
+    if (backlog?.waiting === 0) return false;
+    const afterWait = await this.#take(id, end, BUCKET_WAIT_MS);
+    // Locked letters may have used up the limit on locks. The response reports them.
+    if (afterWait !== null || backlog?.inProgress) return afterWait ?? false;
+    throw new Refused("REQUEST_TIMED_OUT", 'The bucket has not sent the old dead letters. Try again, or check "barnabas bucket status"');
+  }
+
+  /** Like `#round`, but returns null if the leader has delivered nothing. */
+  #take(id: PartitionId, end: number, waitMs: number): Promise<boolean | null> {
+    const wanted = { partitions: [id], maxRecords: LETTERS_PER_ROUND, waitMs };
+    return this.#member.take(wanted, async (taken, unpackedBytesMax) => {
       const letters = taken.filter(({ offset }) => offset < end);
       const fresh = letters.filter((letter) => !this.failures.has(keyOf(letter)));
       const isForeign = ({ record }: Taken) =>
@@ -82,7 +98,7 @@ export class Redrive {
       this.finished += done.length;
       this.skipped += foreign.length;
       return taken.length === 0 || letters.length > 0;
-    }) ?? false;
+    });
   }
 
   /** Returns the letters whose copies are durable. Reads all originals first, because a read may restart the round. */

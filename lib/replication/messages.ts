@@ -174,4 +174,6 @@ export interface CopyResult {
   readonly result: (typeof COPY_RESULTS)[number];
   readonly endOffset: number;
   readonly epoch: number;
+  /** Set if the logs match up to this offset, but the disk has refused the next records. Not sent to the leader. */
+  readonly matchedEnd?: number;
 }

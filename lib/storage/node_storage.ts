@@ -440,7 +440,7 @@ export class NodeStorage implements Storage {
       files: this.#files,
       pool: new BufferPool({ idleBytesMax: settings.idleBufferBytes }, io),
       indexes: new IndexCache(settings.indexCacheBytes),
-      admit: (byteLength, internal) => this.#admit(byteLength, internal),
+      admit: (byteLength, internal, isTieredCopy) => this.#admit(byteLength, internal, isTieredCopy),
       commit: (log, baseOffset, end, bytes) => this.#wal!.append(log, baseOffset, end, bytes),
       record: (write, becameDurable) => this.#record(write, becameDurable),
       unwritten: (log, byteLength, isInNetworkBuffer) => this.#writeback.unwritten(log, byteLength, isInNetworkBuffer),
@@ -469,9 +469,11 @@ export class NodeStorage implements Storage {
   }
 
   /** Checks whether an append is possible now. @throws {DiskFull} @throws {Overloaded} @throws {Closed} @throws {StorageFailed} */
-  #admit(byteLength: number, internal: boolean): void {
+  #admit(byteLength: number, internal: boolean, isTieredCopy = false): void {
     this.#wal!.admit(byteLength, internal);
-    if (this.#space.isFull && !internal) {
+    // A leader with more space could fill this disk completely. The node could then not even store an eviction.
+    const isExhausted = isTieredCopy && this.#space.isExhaustedBy(byteLength + this.#wal!.queuedBytes + this.#writeback.bytes);
+    if (this.#space.isFull && !internal || isExhausted) {
       throw new DiskFull(
         `Cannot append: the disk of "${this.#directory}" is nearly full. Delete records or topics, or free space. Appends then work again`,
       );
@@ -514,7 +516,11 @@ export class NodeStorage implements Storage {
     this.#wal?.fail(`${what} failed: ${error instanceof Error ? error.message : String(error)}`);
   }
 
-  #spaceChecked({ usableBytes, missingBytes }: Parameters<SpaceListener>[0]): void {
+  #spaceChecked({ usableBytes, lowBytes }: Parameters<SpaceListener>[0]): void {
+    // No record leaves before the end of its round. So a round must be small enough to end before the disk is full.
+    if (usableBytes < 2 * lowBytes && this.#maintenance.unuploadedBytes >= lowBytes / 2) this.#onUploadNeeded();
+    // A quarter more, so that segments leave in bulk.
+    const missingBytes = usableBytes < lowBytes ? 1.25 * lowBytes - usableBytes : 0;
     const evictableBytes = missingBytes > 0 && this.#worksInBackground && !this.#closing ? this.#maintenance.evictableBytes : 0;
     this.#isShortOfSpace = evictableBytes > 0;
     this.#pendingDeletions.diskIsFull(this.#space.isFull || this.#isShortOfSpace);

@@ -383,7 +383,7 @@ export interface Storage {
   uncompactedOffsets(): ReadonlyMap<Uuid, number>;
   /** Deletes the records of tiered logs that may leave the disk now. Call this after a change of `PartitionLog.tier`. Never rejects. */
   evict(): Promise<void>;
-  /** Calls `listener` while the disk is short of space, and tiered logs have records that could leave it after their upload. */
+  /** Calls `listener` while the disk is or will soon be short of space, and tiered logs have records that could leave it after their upload. */
   onUploadNeeded(listener: () => void): void;
   /** Starts no compaction for this time. */
   postponeCompaction(ms: number): void;

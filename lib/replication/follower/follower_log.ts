@@ -125,7 +125,7 @@ export class FollowerLog {
       this.#log.appendCopy(records, bufferRef, this.#io.clock.wall());
     } catch (error) {
       const { error: name } = appendRefusal(error);
-      return name === "KAFKA_STORAGE_ERROR" ? FAILED : BUSY;
+      return name === "KAFKA_STORAGE_ERROR" ? { ...FAILED, matchedEnd: this.#log.logEndOffset } : BUSY;
     }
     return { result: "copied", endOffset: this.#log.logEndOffset, epoch: -1 };
   }

@@ -448,6 +448,9 @@ export class LocalPartition implements Partition {
     if (copied.result === "copied") {
       if (this.#log.logEndOffset > endBefore) this.#readableBytes.appended(this.#log.logEndOffset, leader.records.length);
       this.#step({ kind: "leaderCommitted", highWatermark, end: copied.endOffset });
+    } else if (copied.matchedEnd !== undefined && this.uploadedEnd >= 0) {
+      // A full disk gets its space back only when the records on it are known to be committed.
+      this.#step({ kind: "leaderCommitted", highWatermark, end: copied.matchedEnd });
     }
     return copied;
   }

@@ -40,6 +40,10 @@ export function planEviction(logs: readonly StoredLog[], nowMs: number, missingB
 export const evictableBytes = (logs: readonly StoredLog[]): number =>
   logs.reduce((sum, log) => sum + (log.settings.localRetention!.yieldsSpace ? log.sizeBytes : 0), 0);
 
+/** Returns the size of the records that can make room only after their upload. */
+export const unuploadedBytes = (logs: readonly StoredLog[]): number =>
+  logs.reduce((sum, log) => sum + (log.settings.localRetention!.yieldsSpace ? log.bytesFrom(log.tier.uploadedEnd) : 0), 0);
+
 const byAge = (a: UploadedSegment, b: UploadedSegment): number => a.newestMs - b.newestMs;
 
 function uploadedSegments(log: StoredLog, nowMs: number): readonly UploadedSegment[] {

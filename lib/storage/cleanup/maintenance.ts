@@ -6,7 +6,7 @@ import { type Io, type Timer } from "../../io/mod.ts";
 import { compact, planCompaction } from "./compaction.ts";
 import { CorruptLog } from "../errors.ts";
 import type { StoredLog } from "../log/partition_log.ts";
-import { evictableBytes, planEviction } from "./eviction.ts";
+import { evictableBytes, planEviction, unuploadedBytes } from "./eviction.ts";
 import { retentionStart } from "./retention.ts";
 import type { StorageSettings } from "../settings.ts";
 
@@ -111,6 +111,10 @@ export class Maintenance {
   /** Returns the size of the records that can make room, now or after their upload. */
   get evictableBytes(): number {
     return evictableBytes(this.#tieredLogs());
+  }
+
+  get unuploadedBytes(): number {
+    return unuploadedBytes(this.#tieredLogs());
   }
 
   /** Deletes the records of tiered logs that may leave the disk. @param missingBytes the space that the disk should get back. */

@@ -25,8 +25,7 @@ function defaultMinFreeBytes(totalBytes: number): number {
 /** Returns the usable space below which tiered logs give up uploaded records: a tenth of the disk, or up to a third of a small one. */
 const lowBytesOf = (totalBytes: number): number => Math.max(totalBytes / 10, Math.min(1024 * MIB, totalBytes / 3));
 
-/** `missingBytes` is the space that the disk should get back, or 0 if it has enough. */
-export type SpaceListener = (space: { readonly usableBytes: number; readonly missingBytes: number }) => void;
+export type SpaceListener = (space: { readonly usableBytes: number; readonly lowBytes: number }) => void;
 
 type Settings = Pick<StorageSettings, "minFreeBytes" | "spaceCheckMs">;
 
@@ -40,6 +39,8 @@ export class DiskSpaceMonitor {
   /** Bytes written since the last check. */
   #uncheckedBytes = 0;
   #stepBytes = STEP_BYTES_MAX;
+  /** The free space above half of the minimum, at the last check. */
+  #spareBytes = 0;
   #checking = false;
   #timer: Timer | null = null;
   #stopped = false;
@@ -56,6 +57,11 @@ export class DiskSpaceMonitor {
     return this.#full;
   }
 
+  /** Returns whether the disk is full, and these further bytes would leave less than half of the minimum free. */
+  isExhaustedBy(bytes: number): boolean {
+    return this.#full && this.#uncheckedBytes + bytes > this.#spareBytes;
+  }
+
   wrote(bytes: number): void {
     this.#uncheckedBytes += bytes;
     if (this.#uncheckedBytes >= this.#stepBytes) void this.check();
@@ -63,6 +69,7 @@ export class DiskSpaceMonitor {
 
   /** Marks the disk as full and schedules a check of the free space. Call this when a write fails with ENOSPC. */
   ranOut(): void {
+    this.#spareBytes = 0;
     if (!this.#full) {
       this.#full = true;
       this.#cancelTimer();
@@ -78,12 +85,11 @@ export class DiskSpaceMonitor {
     try {
       const { freeBytes, totalBytes } = await this.#io.disk.space(this.#directory, this.#io.deadlines.in("storage.space", SPACE_MS));
       const usableBytes = freeBytes - (this.#settings.minFreeBytes ?? defaultMinFreeBytes(totalBytes));
+      this.#spareBytes = (freeBytes + usableBytes) / 2;
       // Records may take twice their size: once in the WAL, and once in a segment.
       this.#stepBytes = Math.max(STEP_BYTES_MIN, Math.min(STEP_BYTES_MAX, usableBytes / 2));
       this.#set(usableBytes < 0);
-      const lowBytes = lowBytesOf(totalBytes);
-      // A quarter more, so that segments leave in bulk.
-      this.#checked({ usableBytes, missingBytes: usableBytes < lowBytes ? 1.25 * lowBytes - usableBytes : 0 });
+      this.#checked({ usableBytes, lowBytes: lowBytesOf(totalBytes) });
     } catch {
       // The free space could not be read, so keep the current state until the next check.
       this.#io.coveragePoint("storage.space.unknown");

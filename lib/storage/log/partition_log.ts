@@ -64,7 +64,7 @@ export interface LogDependencies extends StoreDependencies {
   /** Runs the segment syncs of all logs one after the other. */
   readonly syncs: SegmentSyncs;
   /** Checks whether an append is possible now. @throws {Overloaded} @throws {DiskFull} @throws {Closed} @throws {StorageFailed} */
-  admit(byteLength: number, internal: boolean): void;
+  admit(byteLength: number, internal: boolean, isTieredCopy?: boolean): void;
   /** Adds appended batches to the current group commit. */
   commit(log: StoredLog, baseOffset: number, end: number, bytes: Uint8Array): void;
   /**
@@ -286,7 +286,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   appendCopy(bytes: Uint8Array, bufferRef: BufferRef, nowWallMs: number): void {
     this.#state.phase.checkAppend();
-    this.#dependencies.admit(bytes.length, true);
+    this.#dependencies.admit(bytes.length, true, this.settings.localRetention !== undefined);
     this.#isFollowing = true;
     const logEnd = this.#state.end;
     const buffered = this.#buffer(bytes, bufferRef);

@@ -1,0 +1,52 @@
+/** Tiered topics without a local retention, on disks that run short. */
+import { expect, spyOn, test } from "bun:test";
+import { Producer } from "../../lib/connect.ts";
+import { eventually } from "../crash/cluster/metadata.ts";
+import type { TestCluster } from "../support/cluster.ts";
+import { adminOf, copyAll, useBuckets, write } from "./clusters.ts";
+
+const newBucket = useBuckets();
+const MIB = 1024 * 1024;
+const VALUE = "x".repeat(MIB / 2);
+
+const partitionOn = (cluster: TestCluster, node: number) => cluster.node(node).services.partitions.byName("orders", 0)!;
+
+async function start(nodes: number): Promise<TestCluster> {
+  const cluster = await newBucket().start({}, { nodes });
+  await copyAll(cluster);
+  await using admin = await adminOf(cluster);
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, cluster.ids]]), configs: { "remote.storage.enable": "true" } }]);
+  await write(cluster, "orders", "first");
+  await copyAll(cluster, () => partitionOn(cluster, 1).uploadedEnd === 1);
+  return cluster;
+}
+
+test("a node asks for an upload before its disk is short, and keeps the records until then", async () => {
+  await using cluster = await start(1);
+  const space = { totalBytes: 64 * MIB, freeBytes: 60 * MIB };
+  using _space = spyOn(cluster.disk(1), "space").mockResolvedValue(space);
+  const writeUntilCheck = () => write(cluster, "orders", ...Array.from({ length: 33 }, () => VALUE));
+  await writeUntilCheck();
+  await eventually("the upload", async () => partitionOn(cluster, 1).uploadedEnd > 1 || null);
+  expect(partitionOn(cluster, 1).localStartOffset).toBe(0);
+  space.freeBytes = 40 * MIB;
+  await writeUntilCheck();
+  await copyAll(cluster, () => partitionOn(cluster, 1).localStartOffset > 33);
+});
+
+test("a follower with a full disk refuses more records, learns that its last ones are committed, and evicts them", async () => {
+  await using cluster = await start(3);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  await producer.send({ topic: "orders", partition: 0, value: VALUE });
+  const resume = cluster.stallDisk(3);
+  const sent = producer.send({ topic: "orders", partition: 0, value: "uncommitted" });
+  await eventually("the copy", async () => partitionOn(cluster, 1).followersWith(3).some((id) => id === 2) || null);
+  cluster.kill(2);
+  resume();
+  await sent;
+  await write(cluster, "orders", "refused");
+  cluster.setDiskFull(2, true);
+  await cluster.start(2);
+  await eventually("the high watermark", async () => partitionOn(cluster, 2).highWatermark === 3 || null);
+  await copyAll(cluster, () => partitionOn(cluster, 2).localStartOffset === 3);
+});

@@ -2,13 +2,14 @@
  * The downloads of one node, and the cache of their results. Both share one limit on memory. Readers that wait come before read-ahead, in
  * the order of their arrival. A download continues if its reader gives up, and its result stays until it is read or some seconds have passed.
  */
-import { type Io, stopIfBroken, type Timer } from "../../io/mod.ts";
+import { type Io, nextTurn, stopIfBroken, type Timer } from "../../io/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import type { SpanContent } from "./chunk_index.ts";
 
 const RUNNING_MAX = 32;
 /** Read-ahead leaves this many of them to the readers that wait. */
 const RESERVED_COUNT = 8;
+const AHEAD_COUNT_MAX = 32;
 const QUEUED_MAX = 10_000;
 /** How long an unread result keeps its memory against other readers, and how long any result stays. */
 const HOLD_MS = 5_000;
@@ -17,6 +18,8 @@ const IDLE_MS = 30_000;
 const RETRY_MS = 500;
 /** Each result counts as at least this part of the cache, so that the lists stay short. */
 const ENTRIES_MAX = 4_096;
+/** Results that have been read serve only a reader close behind. More of them would make the garbage collector run all the time. */
+const READ_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Download {
   readonly partition: Partition;
@@ -24,8 +27,8 @@ export interface Download {
   /** The offsets that it covers. Until the chunk is known, only the one that a reader has asked for. */
   from: number;
   end: number;
-  /** Number of blocks to read ahead after this one. */
-  readonly aheadCount: number;
+  /** Number of blocks to read ahead after this one. It doubles if a reader has to wait for this one, so slow readers take little memory. */
+  aheadCount: number;
   content: SpanContent | null;
   error: Error | null;
   /** Each is called once: at the end of the download, or when a failed one is forgotten. */
@@ -57,6 +60,8 @@ export class Downloads {
   #unreadBytes = 0;
   #timer: Timer | null = null;
   #isClosed = false;
+  /** Resolves when the latest download has had its turn of the event loop. */
+  #turn = Promise.resolve();
 
   constructor(io: Io, bytesMax: number) {
     this.#io = io;
@@ -139,8 +144,9 @@ export class Downloads {
   #makeRoom(bytes: number): boolean {
     const heldSince = this.#io.clock.mono() - HOLD_MS;
     for (const entry of this.#finished) {
-      if (this.#bytes + bytes <= this.#bytesMax) break;
-      if (entry.error === null && (!entry.isUnread || entry.usedAt <= heldSince)) this.#remove(entry);
+      const isFull = this.#bytes + bytes > this.#bytesMax;
+      if (!isFull && this.#bytes - this.#unreadBytes <= READ_BYTES_MAX) break;
+      if (entry.error === null && (!entry.isUnread || isFull && entry.usedAt <= heldSince)) this.#remove(entry);
     }
     return this.#bytes + bytes <= this.#bytesMax || this.#bytes === 0;
   }
@@ -148,6 +154,8 @@ export class Downloads {
   async #run(entry: Entry): Promise<void> {
     this.#runningCount++;
     this.#count(entry, entry.bytes);
+    // One download begins in each turn. Many at once would also end at once, and delay the other clients.
+    await (this.#turn = this.#turn.then(() => nextTurn(this.#io)));
     try {
       entry.content = await entry.load(entry);
     } catch (error) {
@@ -157,6 +165,7 @@ export class Downloads {
     const bytes = entry.content === null ? 0 : this.#counted(entry.content.batches.length);
     this.#count(entry, bytes - entry.bytes);
     Object.assign(entry, { bytes, usedAt: this.#io.clock.mono() });
+    if (entry.waiters.size > 0) entry.aheadCount = Math.min(AHEAD_COUNT_MAX, 2 * entry.aheadCount);
     this.#runningCount--;
     this.#finished.add(entry);
     if (this.#isClosed) return this.#remove(entry);

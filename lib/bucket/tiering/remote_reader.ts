@@ -11,8 +11,6 @@ import { type Download, Downloads } from "./downloads.ts";
 
 /** The part of the cache that is for the index. */
 const INDEX_SHARE = 1 / 8;
-/** Number of blocks that are read ahead. It doubles from the first value to the second while a reader continues. */
-const AHEAD_COUNT = { min: 2, max: 32 };
 const WARNING_MS = 60_000;
 
 type Loaded = Download & { readonly content: SpanContent };
@@ -117,7 +115,7 @@ export class RemoteReader implements RemoteLogs {
     if (found !== null) return found;
     const load = (download: Download) => this.#download(download, offset);
     const bytes = this.#context.limits.blockBytes;
-    return this.#downloads.request({ partition, from: offset, end: offset + 1, aheadCount: AHEAD_COUNT.min, bytes, load });
+    return this.#downloads.request({ partition, from: offset, end: offset + 1, aheadCount: 1, bytes, load });
   }
 
   /** Downloads the block that has `offset`. @throws {RecordsUnavailable} */
@@ -181,10 +179,10 @@ export class RemoteReader implements RemoteLogs {
   }
 
   /** Returns false if the cache has no room. */
-  #begin(partition: Partition, { end, bytes }: Span, from: number, previousCount: number): boolean {
+  #begin(partition: Partition, { end, bytes }: Span, from: number, aheadCount: number): boolean {
     if (this.#downloads.find(partition, from) !== null) return true;
     const load = (download: Download) => this.#download(download, from);
-    return this.#downloads.readAhead({ partition, from, end, bytes, aheadCount: Math.min(AHEAD_COUNT.max, 2 * previousCount), load });
+    return this.#downloads.readAhead({ partition, from, end, bytes, aheadCount, load });
   }
 
   #within<T>(deadline: Deadline, work: Promise<T>): Promise<T> {

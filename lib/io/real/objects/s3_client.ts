@@ -44,6 +44,8 @@ export class S3Client {
   /** An option of `fetch` that only Bun has. */
   readonly #trust: { readonly tls?: { readonly ca: string } };
   readonly #credentials: CredentialSource;
+  /** The key for each secret, day and region. It saves four of the five HMACs of a signature. */
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
   #region: string;
 
   /** @throws {IoFailed} if the environment is invalid. */
@@ -100,8 +102,10 @@ export class S3Client {
     const secrets = [credentials.sessionToken, credentials.secretAccessKey, credentials.accessKeyId].flatMap((one) => one || []);
     const [url, region] = [this.#urlOf(request), this.#region];
     const datetime = new Date(this.#machine.clock.wall()).toISOString().replace(/[:-]|\.\d+/g, "");
+    const cache = this.#signingKeys;
+    if (cache.size > 1) cache.clear();
     try {
-      const signed = await new AwsV4Signer({ ...credentials, method, url, headers, service: "s3", region, datetime }).sign();
+      const signed = await new AwsV4Signer({ ...credentials, method, url, headers, service: "s3", region, datetime, cache }).sign();
       signed.headers.set("accept-encoding", "identity");
       const body = request.body as Uint8Array<ArrayBuffer> | undefined ?? null;
       // A redirect could pass the session token and the records to another server.
@@ -147,6 +151,12 @@ const encoded = (text: string): string =>
 
 /** Returns at most `length` bytes of the body, from `position` on, and discards the rest. */
 export async function readPart(response: Response, position: number, length: number): Promise<Uint8Array> {
+  const { headers } = response;
+  const bodyBytes = headers.has("content-encoding") || headers.has("transfer-encoding")
+    ? NaN
+    : Number(headers.get("content-length") ?? NaN);
+  // The runtime collects a whole body outside the event loop, and with fewer copies.
+  if (position === 0 && bodyBytes <= length) return new Uint8Array(await response.arrayBuffer());
   const parts: Uint8Array[] = [];
   const end = position + length;
   let at = 0;

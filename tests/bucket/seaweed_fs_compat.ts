@@ -9,22 +9,22 @@ import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { type SeaweedFs, startSeaweedFs } from "../support/seaweed_fs.ts";
 import { at, contentOf, large, produce, startBroker } from "../transfer/support.ts";
 import { loseAndRestoreCluster } from "./lost_cluster.ts";
+import { outgrowSmallDisks, prepareSmallDisks, SMALL_DISKS_MS } from "./small_disks/scenario.ts";
 
 setDefaultTimeout(180_000);
 
-const program = await seaweedFs().catch((error: Error) => void console.log(`SeaweedFS: skipped: ${error.message}`));
+const skip = (what: string) => (error: Error) => void console.log(`${what}: skipped: ${error.message}`);
+const folder = ownFolder("barnabas-s3-");
+afterAll(() => removeFolder(folder));
+const program = await seaweedFs().catch(skip("SeaweedFS"));
+const clients = await prepareSmallDisks(folder).catch(skip("Small disks"));
 
 describe.skipIf(program === undefined)("SeaweedFS", () => {
   let server: SeaweedFs;
-  let folder: string;
   beforeAll(async () => {
-    folder = ownFolder("barnabas-s3-");
     server = await startSeaweedFs(program!);
   });
-  afterAll(async () => {
-    await server?.stop();
-    removeFolder(folder);
-  });
+  afterAll(() => server?.stop());
   const open = (path: string, env = server.envOf("owner")) => openObjectStore({ url: `s3://${path}` }, machineWith(env));
 
   objectStoreContract("the S3 client", (name) => open(`bucket/a=b+c&d/${name}`), async (name, keys) => {
@@ -68,4 +68,8 @@ describe.skipIf(program === undefined)("SeaweedFS", () => {
   test("a secured cluster loses all disks, is restored on one node and grows to three, and its applications continue", async () => {
     await loseAndRestoreCluster(folder, await open("bucket/cluster"), server.envOf("owner"));
   });
+
+  test.skipIf(clients === undefined)("a tiered topic grows to ten times the small disks, and outlasts the loss of all nodes", async () => {
+    await outgrowSmallDisks(folder, server, clients!);
+  }, SMALL_DISKS_MS);
 });

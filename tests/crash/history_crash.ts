@@ -10,8 +10,9 @@ import { join } from "node:path";
 import { Draws } from "../../lib/sim/mod.ts";
 import { judge } from "../../lib/sim/oracles/mod.ts";
 import { python as pythonOf } from "../compat/support/install.ts";
-import { mustRun, run } from "../compat/support/process.ts";
+import { mustRun } from "../compat/support/process.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
+import { SmallDisk } from "../support/small_disk.ts";
 import {
   type Client,
   kafkajsMember,
@@ -58,7 +59,7 @@ async function round(directory: string, number: number, python: string): Promise
   const proxy = await Proxy.listen(new Draws(seed, `proxy/${number}`));
   const shim = await Shim.make(directory);
   const recorder = new Recorder();
-  const small = draws.chance(0.4) ? null : await SmallDisk.mount(join(directory, "data"));
+  const small = draws.chance(0.4) ? null : await SmallDisk.mount(join(directory, "data"), 192);
   const broker = new Broker(directory, flagsOf(draws, small !== null), proxy, typeof shim === "string" ? null : shim);
   const where: Where = { recorder, bootstrap: `127.0.0.1:${proxy.port}`, topic: "records", partitions: PARTITIONS };
   try {
@@ -97,22 +98,6 @@ async function round(directory: string, number: number, python: string): Promise
     await small?.unmount();
     await proxy.close();
     if (typeof shim !== "string") shim.close();
-  }
-}
-
-/** Mounts a separate file system for the data, if the user is allowed to. */
-class SmallDisk {
-  private constructor(readonly folder: string) {}
-
-  static async mount(folder: string): Promise<SmallDisk | null> {
-    if (process.getuid?.() !== 0 || process.platform !== "linux") return null;
-    await mkdir(folder);
-    const { exitCode } = await run(["mount", "-t", "tmpfs", "-o", "size=192m,mode=700", "barnabas-test", folder]);
-    return exitCode === 0 ? new SmallDisk(folder) : null;
-  }
-
-  async unmount(): Promise<void> {
-    await mustRun(["umount", this.folder]);
   }
 }
 

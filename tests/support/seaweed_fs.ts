@@ -13,6 +13,7 @@ const keysOf = (user: User) => ({ accessKey: `key-id-of-${user}`, secretKey: `se
 export interface SeaweedFs {
   /** Returns the AWS_* variables of a user. The bucket is called "bucket". */
   envOf(user: User): Readonly<Record<string, string>>;
+  signal(signal: "SIGSTOP" | "SIGCONT"): void;
   stop(): Promise<void>;
 }
 
@@ -25,7 +26,7 @@ export async function startSeaweedFs(program: string): Promise<SeaweedFs> {
   const otherPorts = ["master.port", "volume.port", "filer.port"].flatMap((name) => [name, `${name}.grpc`]).concat("s3.port.grpc")
     .map((name) => ({ name, port: freePort() }));
   const flags = [
-    ...["-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.peers=none", "-master.volumeSizeLimitMB=256", "-volume.max=32"],
+    ...["-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.peers=none", "-master.volumeSizeLimitMB=256", "-volume.max=256"],
     ...["-volume.minFreeSpace=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"],
     ...["-s3", "-s3.config=s3.json", `-s3.port=${port}`, "-s3.port.iceberg=0", ...otherPorts.map(({ name, port }) => `-${name}=${port}`)],
   ];
@@ -39,6 +40,7 @@ export async function startSeaweedFs(program: string): Promise<SeaweedFs> {
       AWS_ACCESS_KEY_ID: keysOf(user).accessKey,
       AWS_SECRET_ACCESS_KEY: keysOf(user).secretKey,
     }),
+    signal: (signal) => child.kill(signal),
     async stop() {
       child.kill("SIGKILL");
       await child.exited;

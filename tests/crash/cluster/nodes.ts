@@ -27,6 +27,7 @@ export interface Cluster {
 export interface BarnabasOptions {
   readonly directory: string;
   readonly flags?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
   /** Whether `cut` and `setRoundTrip` can be used. */
   readonly withLinks?: boolean;
   /** Whether `disk` can be used. */
@@ -92,7 +93,13 @@ export class BarnabasCluster implements Cluster {
       ],
     ];
     const log = openSync(join(own, "stderr.log"), "a");
-    const child = Bun.spawn(command, { cwd: own, stdin: "ignore", stdout: "pipe", stderr: log });
+    const child = Bun.spawn(command, {
+      cwd: own,
+      env: { ...process.env, ...this.#options.env },
+      stdin: "ignore",
+      stdout: "pipe",
+      stderr: log,
+    });
     closeSync(log);
     this.#processes.set(node, child);
     const { text, found } = await linesUntil(child.stdout, /Barnabas is ready/);

@@ -21,22 +21,20 @@ const withBucket = (body: (cluster: TestCluster, bucket: TestBucket) => Promise<
 };
 
 /** Checks that a record leaves the disk only after a change of the cluster's defaults. */
-async function evictsAfter(change: string, settings: Readonly<Record<string, string>>): Promise<void> {
-  const bucket = new TestBucket();
-  using _folder = { [Symbol.dispose]: () => removeFolder(bucket.folder) };
-  await using cluster = await bucket.start(settings);
-  await write(cluster, "orders", "a");
-  cluster.setClockAhead(1, 7_200_000);
-  for (let count = 0; count < 3; count++) await copyAll(cluster);
-  expect(replicaOn(cluster, 1).localStartOffset).toBe(0);
-  await output(cluster, `config set broker ${change}`);
-  await copyAll(cluster, () => replicaOn(cluster, 1).localStartOffset === 1);
-}
+const evictsAfter = (change: string, earlier: string) =>
+  withBucket(async (cluster) => {
+    await output(cluster, `config set broker ${earlier}`);
+    cluster.setClockAhead(1, 7_200_000);
+    for (let count = 0; count < 3; count++) await copyAll(cluster);
+    expect(replicaOn(cluster, 1).localStartOffset).toBe(0);
+    await output(cluster, `config set broker ${change}`);
+    await copyAll(cluster, () => replicaOn(cluster, 1).localStartOffset === 1);
+  });
 
 export const BUCKET_BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
-  "log.remote.storage.enable": () => evictsAfter("log.remote.storage.enable=true", { "log.local.retention.bytes": "0" }),
-  "log.local.retention.bytes": () => evictsAfter("log.local.retention.bytes=0", { "log.remote.storage.enable": "true" }),
-  "log.local.retention.ms": () => evictsAfter("log.local.retention.ms=1h", { "log.remote.storage.enable": "true" }),
+  "log.remote.storage.enable": evictsAfter("log.remote.storage.enable=true", "log.local.retention.bytes=0"),
+  "log.local.retention.bytes": evictsAfter("log.local.retention.bytes=0", "log.remote.storage.enable=true"),
+  "log.local.retention.ms": evictsAfter("log.local.retention.ms=1h", "log.remote.storage.enable=true"),
   "bucket.lag.ms": withBucket(async (cluster, bucket) => {
     await set(cluster, "bucket.lag.ms", "100");
     await copyAll(cluster);

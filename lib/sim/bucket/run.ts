@@ -283,8 +283,8 @@ export class BucketRun {
     site.stopClients();
     site.heal();
     this.#store.heal();
-    // The bucket has the only copy of tiered records.
-    if (this.#hasTiers) this.#store.mend();
+    // The bucket has the only copy of tiered records. A salvage has given up the damaged ones.
+    if (this.#hasTiers && !this.#is("salvages")) this.#store.mend();
     if (this.#is("probesOutage")) {
       this.#readCopied(site);
       this.#store.interrupt(this.#draws.pick(["silent", "denied"] as const), Infinity);

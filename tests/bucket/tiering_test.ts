@@ -18,6 +18,7 @@ import { Consumer, Producer } from "../../lib/connect.ts";
 import { unpooled } from "../../lib/io/mod.ts";
 import { gapBatches } from "../../lib/protocol/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
+import type { LocalPartition } from "../../lib/replication/mod.ts";
 import type { ClusterOptions, TestCluster } from "../support/cluster.ts";
 import {
   adminOf,
@@ -475,6 +476,16 @@ test("a restore and an undo download no records of a tiered topic", async () => 
   await admin.deleteTopics(["orders"]);
   await passHours(cluster, 0, 5);
   expect(await read(cluster, "all")).toEqual(numbered(["deleted", "a", "b"]));
+});
+
+test("a round ignores the log start of a leader that does not know yet that its restore has ended", async () => {
+  await using cluster = await start(newBucket());
+  await write(cluster, "orders", "a");
+  await evictAll(cluster);
+  const partition = leaderOf(cluster) as LocalPartition;
+  partition.configure({ ...partition.settings, isFilling: true });
+  await round(cluster);
+  expect([partition.logStartOffset, (await statusOf(cluster)).contents!.topics[0]!.partitions[0]!.startOffset]).toEqual([1, 0]);
 });
 
 test("a restore keeps the records of a topic whose tiering was about to end", async () => {

@@ -7,6 +7,7 @@ import { BEGINNINGS } from "./tiered_topics.ts";
 
 /** With this reserve, a simulated disk is always short of space, but never full. */
 const LARGE_RESERVE_BYTES = 15 * 1024 ** 3;
+const FIRST_CRASH_MS = 1_500;
 
 export const tieringTier: Tier = {
   name: "tiering",
@@ -38,7 +39,7 @@ export const tieringTier: Tier = {
       tier: "tiering",
       knobs: { ...base.knobs, ...drawSettings(draws, limit === "space") },
       workloads: [{ ...own!, knobs }, ...others],
-      faults: [...base.faults, ...alternates ? alternateCrashes(draws, base.horizonMs) : []].sort((a, b) => a.at - b.at),
+      ...alternates && alternateCrashes(draws, base),
     };
   },
 
@@ -52,8 +53,12 @@ const drawSettings = (draws: Draws, isShortOfSpace: boolean): Knobs => ({
   ...isShortOfSpace && { "log.min.free.bytes": LARGE_RESERVE_BYTES, "storage.spaceCheckMs": 500 },
 });
 
-/** One replica of the fragile topic returns when the other one crashes, so that the unclean leader is behind the bucket. */
-function alternateCrashes(draws: Draws, horizonMs: number): readonly Fault[] {
-  const [at, forMs] = [Math.round(draws.between(0.2, 0.4) * horizonMs), Math.round(0.4 * horizonMs)];
-  return [{ kind: "kill", node: 2, at, forMs }, { kind: "kill", node: 1, at: at + forMs, forMs }];
+/** Each replica of the fragile topic returns when the other one crashes, so that an unclean leader is behind the bucket. */
+function alternateCrashes(draws: Draws, { faults }: Plan): Pick<Plan, "faults" | "horizonMs"> {
+  const forMs = Math.round(draws.between(2_000, 4_000));
+  const crashes = [2, 1, 2].map((node, at): Fault => ({ kind: "kill", node, at: FIRST_CRASH_MS + at * forMs, forMs }));
+  const horizonMs = FIRST_CRASH_MS + crashes.length * forMs;
+  // With all other faults, the two remaining nodes would rarely upload anything.
+  const others = faults.filter(({ at }) => at < horizonMs && draws.chance(0.15));
+  return { horizonMs, faults: [...crashes, ...others].sort((a, b) => a.at - b.at) };
 }

@@ -9,6 +9,8 @@ export interface LogState extends PartitionKey {
   readonly leaderEpoch: number;
   readonly startOffset: number;
   readonly localStartOffset: number;
+  /** The leader epoch of the last record, or -1. */
+  readonly lastEpoch: number;
   /** Set while the leader restores the log. A tiered one learns its real start only at the end of that. */
   readonly isFilling?: true;
   readonly stableOffset: number;

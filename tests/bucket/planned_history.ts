@@ -67,7 +67,17 @@ export class PlannedHistory {
   #logOf(partition: number): LogState {
     const end = (this.#round - (this.#round % (partition + 2) === 0 ? 1 : 0)) * this.#rates[partition]!;
     const ends = { localStartOffset: end, stableOffset: end, highWatermark: end, awaitedOffset: end, endOffset: end };
-    return { topicId: TOPIC_ID, partition, leaderEpoch: 0, startOffset: 0, cleanedTo: 0, purgeOffset: 0, ...ends, tiering: TIERING };
+    return {
+      topicId: TOPIC_ID,
+      partition,
+      leaderEpoch: 0,
+      lastEpoch: 0,
+      startOffset: 0,
+      cleanedTo: 0,
+      purgeOffset: 0,
+      ...ends,
+      tiering: TIERING,
+    };
   }
 
   /** Fills packs like a leader, and returns their number. */

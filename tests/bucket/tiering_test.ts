@@ -333,6 +333,30 @@ test("after an unclean election, a log without records continues at the end of t
   expect((await statusOf(cluster)).health.lostTopicCount).toBe(0);
 });
 
+test("an unclean leader skips its records that a later leader has replaced", async () => {
+  await using cluster = await newBucket().start({}, { nodes: 3 });
+  await copyAll(cluster);
+  await using admin = await adminOf(cluster);
+  const [first, second] = cluster.ids.filter((id) => id !== cluster.controllerId) as [number, number];
+  const configs = { "remote.storage.enable": "true", "min.insync.replicas": "1" };
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [first, second]]]), configs }]);
+  const replace = async (leader: number, next: number) => {
+    await cluster.stop(leader);
+    await cluster.start(next);
+    await admin.electLeaders([ORDERS], { isUnclean: true });
+  };
+  await write(cluster, "orders", "a");
+  await copyAll(cluster, () => leaderOf(cluster).uploadedEnd === 1);
+  await cluster.stop(second);
+  await write(cluster, "orders", "lost", "lost too");
+  await replace(first, second);
+  await write(cluster, "orders", "b");
+  await copyAll(cluster, () => leaderOf(cluster).uploadedEnd === 2);
+  await replace(second, first);
+  await write(cluster, "orders", "c");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "3:c"]);
+});
+
 test("a single node with an old copy of its disk keeps the records that had left it", async () => {
   await using cluster = await start(newBucket());
   await write(cluster, "orders", "a");

@@ -52,6 +52,20 @@ function restartCopy(draft: Draft, { topicId, partition }: PartitionKey, keptEnd
   }
 }
 
+/**
+ * An unclean leader may have records that a later leader has replaced, and that it would have truncated as a follower. They must not follow
+ * those of the later epoch. So the copy gets a gap in their place, which the log then skips.
+ */
+export function skipReplaced(draft: Draft, log: LogState): void {
+  const { chunks } = draft.catalog.copyOf(log)!;
+  const isReplaced = chunks.some(({ epochs = [] }) => epochs.some(([epoch]) => epoch > log.lastEpoch));
+  const last = chunks.at(-1)!;
+  // If the log starts after the copy, the bucket lacks records. A gap would hide that.
+  if (isReplaced && log.localStartOffset <= last.endOffset && last.endOffset < log.endOffset) {
+    addExisting(draft, log, { ...last, endOffset: log.endOffset });
+  }
+}
+
 /** Appends a chunk whose pack is in the catalog already, and may be retired. */
 export function addExisting(draft: Draft, { topicId, partition }: PartitionKey, chunk: Chunk): void {
   const { retiredIn, ...pack } = draft.catalog.packs.get(chunk.pack)!;

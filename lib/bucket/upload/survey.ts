@@ -34,6 +34,7 @@ export async function survey(context: Context, { topicIds, waitMs }: RequestOf<"
     highWatermark: partition.highWatermark,
     awaitedOffset: awaited.get(partition)!,
     endOffset: partition.logEndOffset,
+    lastEpoch: partition.epochAt(partition.logEndOffset - 1),
     cleanedTo: partition.cleanedTo,
     purgeOffset: partition.purgeOffset,
     ...partition.settings.isFilling && { isFilling: true },

@@ -41,7 +41,10 @@ export function ask<T>(client: Client, site: Site, call: (bucket: Bucket, deadli
 
 /** Gives up the tiered records in damaged packs, so that their readers continue. */
 export async function confirmLosses(client: Client, site: Site): Promise<never> {
-  for (;; await client.sleep(CALL_MS)) await ask(client, site, (bucket, deadline) => bucket.confirm(null, deadline));
+  for (;; await client.sleep(CALL_MS)) {
+    const tiered = site.topics.filter(({ tiers }) => tiers !== undefined);
+    await Promise.all(tiered.map(({ name }) => ask(client, site, (bucket, deadline) => bucket.confirm(name, deadline))));
+  }
 }
 
 /** @param undos gets the restores that `checkUndo` has not checked yet. */

@@ -17,7 +17,7 @@ test("FollowerSender lets the next partition read its segments if a waiting one 
   link.open(new ReplicaReceiver(links.network));
   const reads: number[] = [];
   const partitions = [0, 1, 2].map((partition) => ({
-    ...{ topicId: ZERO_UUID, partition, isLeader: true, leaderEpoch: 0, logStartOffset: 0, logEndOffset: 0, highWatermark: 0 },
+    ...{ topicId: ZERO_UUID, partition, isLeader: true, leaderEpoch: 0, localStartOffset: 0, logEndOffset: 0, highWatermark: 0 },
     image: partitionState({ partition }),
     epochAt: () => 0,
     readRecent: () => null,

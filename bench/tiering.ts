@@ -3,7 +3,7 @@
  * librdkafka reads it, what that costs other clients, and how long a join and a restore take. Needs `npm run build`, and space for the history.
  */
 import { loadavg } from "node:os";
-import { Fetch, ListOffsets } from "../lib/protocol/mod.ts";
+import { ListOffsets } from "../lib/protocol/mod.ts";
 import { executable } from "../tests/compat/support/broker.ts";
 import { seaweedFs } from "../tests/compat/support/install.ts";
 import { mustRun } from "../tests/compat/support/process.ts";
@@ -14,10 +14,11 @@ import { freePort } from "../tests/support/free_ports.ts";
 import { ownFolder, removeFolder } from "../tests/support/own_folder.ts";
 import { startSeaweedFs } from "../tests/support/seaweed_fs.ts";
 import { type Rival, startBarnabas } from "./support/brokers.ts";
+import { frameFile, removeFrameFiles, send } from "./support/frames.ts";
 import { loadGenerator } from "./support/librdkafka.ts";
 import { cpuMicros, residentMib } from "./support/process_stats.ts";
 import { type Figure, printTable } from "./support/table.ts";
-import { ask } from "./support/wire.ts";
+import { ask, fetchFrame } from "./support/wire.ts";
 
 const GIGABYTES = Number(process.argv[2] ?? 20);
 const ROUND_TRIP_MS = 50;
@@ -54,11 +55,14 @@ async function sumOfOffsets({ bootstrap }: Rival, name: string, count: number, t
   return topics[0]!.partitions.reduce((sum, { offset }) => sum + offset, 0);
 }
 
-async function writeHistory(broker: Rival, topic: string, partitions: number): Promise<void> {
-  const settings = ["--config", "remote.storage.enable=true", "--config", "local.retention.ms=1000"];
-  await cli(broker, "topic", "create", topic, "--partitions", `${partitions}`, ...settings);
+async function write(broker: Rival, topic: string, partitions: number, records: number, settings: readonly string[]): Promise<void> {
+  await cli(broker, "topic", "create", topic, "--partitions", `${partitions}`, ...settings.flatMap((one) => ["--config", one]));
   const load = { bootstrap: broker.bootstrap, topic, partitions, bytes: RECORD_BYTES, batch: 25, inFlight: 5, rate: 0 };
-  for (let left = RECORDS; left > 0; left -= RUN_RECORDS) await client.produce({ ...load, records: Math.min(left, RUN_RECORDS) });
+  for (let left = records; left > 0; left -= RUN_RECORDS) await client.produce({ ...load, records: Math.min(left, RUN_RECORDS) });
+}
+
+async function writeHistory(broker: Rival, topic: string, partitions: number): Promise<void> {
+  await write(broker, topic, partitions, RECORDS, ["remote.storage.enable=true", "local.retention.ms=1000"]);
   const end = await sumOfOffsets(broker, topic, partitions, LATEST);
   await eventually("the upload", async () => await sumOfOffsets(broker, topic, partitions, EARLIEST_LOCAL) === end || null, 900_000);
 }
@@ -75,27 +79,26 @@ async function coldRead({ bootstrap, pid }: Rival, topic: string, partitions: nu
   ];
 }
 
-/** Produces 500 records a second, and meanwhile fetches a record of the same topic again and again. */
-async function hotLatencies({ bootstrap }: Rival) {
-  const load = { bootstrap, topic: "hot", partitions: 1, records: 2_500, bytes: 100, batch: 100, inFlight: 5, rate: 500 };
-  const topics = [{ topic: "hot", partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 }] }];
-  const request = { replicaId: -1, maxWaitMs: 0, minBytes: 0, maxBytes: 1, isolationLevel: 0, topics };
-  const producing = client.produce(load);
-  const times: number[] = [];
-  for (; Bun.peek.status(producing) === "pending"; await Bun.sleep(10)) times.push(await timed(() => ask(bootstrap, Fetch, 4, request)));
-  times.sort((a, b) => a - b);
-  return { produce: await producing, fetch: { p50: times[times.length >> 1]!, p99: times[Math.floor(times.length * 0.99)]! } };
+/** Produces 100 records a second, and then fetches one of them again and again. */
+async function hotLatencies(broker: Rival) {
+  const load = { bootstrap: broker.bootstrap, topic: "hot", partitions: 1, records: 500, bytes: 100, batch: 100, inFlight: 5, rate: 100 };
+  const frame = fetchFrame("hot", 0, 1);
+  return { produce: await client.produce(load), fetch: await send(broker, await frameFile([frame]), 1_000, 1) };
 }
 
-async function harm(broker: Rival): Promise<readonly Figure[]> {
+async function printHarm(broker: Rival): Promise<void> {
   await cli(broker, "topic", "create", "hot", "--partitions", "1");
+  await write(broker, "local", TOPICS.wide, RUN_RECORDS, ["bucket.enable=false"]);
   const alone = await hotLatencies(broker);
-  const measuring = hotLatencies(broker);
-  while (Bun.peek.status(measuring) === "pending") await client.consume(broker.bootstrap, "wide", TOPICS.wide, RUN_RECORDS);
-  const beside = await measuring;
-  return (["produce", "fetch"] as const).flatMap((api) =>
-    (["p50", "p99"] as const).map((rank) => duration(`${api}, ${rank}`, beside[api][rank], alone[api][rank], null))
-  );
+  for (const [topic, source] of [["wide", "bucket"], ["local", "disk"]] as const) {
+    const measuring = hotLatencies(broker);
+    while (Bun.peek.status(measuring) === "pending") await client.consume(broker.bootstrap, topic, TOPICS.wide, RUN_RECORDS);
+    const beside = await measuring;
+    const figures = (["produce", "fetch"] as const).flatMap((api) =>
+      (["p50", "p99"] as const).map((rank) => duration(`${api}, ${rank}`, beside[api][rank], alone[api][rank], null))
+    );
+    printTable(`Recent records while a consumer reads from the ${source} at full speed, and without it`, figures);
+  }
 }
 
 /** Two nodes join, and each gets a replica of all partitions. */
@@ -128,7 +131,7 @@ try {
   for (const [topic, count] of Object.entries(TOPICS)) {
     printTable(`Partitions: ${count}, and the aim`, await coldRead(broker, topic, count));
   }
-  printTable("Recent records with a reader of the history, and without one", await harm(broker));
+  await printHarm(broker);
   console.log(`\nPeak memory: ${residentMib(broker.pid).peak.toFixed(0)} MiB. Load of the machine: ${loadavg()[0]!.toFixed(1)}`);
 
   const joinMs = await timed(() => join(broker, () => start(freePort(), "--join", `127.0.0.1:${peerPort}`)));
@@ -141,5 +144,6 @@ try {
 } finally {
   removeFolder(directory);
   link.close();
+  await removeFrameFiles();
   await server.stop();
 }

@@ -127,6 +127,7 @@ try {
   const peerPort = freePort();
   const broker = await start(peerPort, "--set", "bucket.lag.ms=10000");
   for (const [topic, partitions] of Object.entries(TOPICS)) await writeHistory(broker, topic, partitions);
+  console.log(`The bucket has ${GIGABYTES} GB.`);
   link.delayMs = ROUND_TRIP_MS / 2;
   for (const [topic, count] of Object.entries(TOPICS)) {
     printTable(`Partitions: ${count}, and the aim`, await coldRead(broker, topic, count));

@@ -22,7 +22,8 @@ def delivered(error, _message):
 
 
 def produce():
-    producer = Producer({**common, "enable.idempotence": True, "message.timeout.ms": 0, "queue.buffering.max.kbytes": 4096})
+    small_queue = {"queue.buffering.max.kbytes": 4096, "linger.ms": 0}
+    producer = Producer({**common, **small_queue, "enable.idempotence": True, "message.timeout.ms": 0})
     number = 0
     for line in sys.stdin:
         while number < int(line):

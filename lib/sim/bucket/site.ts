@@ -123,6 +123,7 @@ export class Site {
   /** @param known the topics in the metadata of the survivor. The rescue gives up later changes, such as the beginning of tiering. */
   rescue(survivor: number, known: readonly TopicImage[]): Promise<void> {
     this.sample();
+    this.#round++;
     this.isRescued = true;
     this.revived = idsOf(known).difference(idsOf(this.topics));
     this.#noteTopics(known);

@@ -147,6 +147,6 @@ test("the tier tiering evicts, merges and reads old records, rescues a cluster, 
   const tiering = await TIERS.tiering!();
   const results = [8, 14].map((seed) => tiering.run(tiering.plan(seed)));
   expect(results.map(({ violation }) => violation)).toEqual([null, null]);
-  const reached = results.flatMap(({ counts, coverage }) => [...Object.keys(counts), ...Object.keys(coverage)]);
+  const reached = results.flatMap(({ counts, coverage }) => [...Object.keys(counts), ...coverage.keys()]);
   expect(reached).toEqual(expect.arrayContaining(["storage.eviction", "bucket.tier.rewrite", "history.searches", "rescued"]));
 }, 60_000);

@@ -1,8 +1,9 @@
 /**
- * The downloads of one node, and the cache of their results. Both share one limit on memory. Readers that wait come before read-ahead, in
- * the order of their arrival. A download continues if its reader gives up, and its result stays until it is read or some seconds have passed.
+ * The downloads of one node, and the cache of their results. Both share one limit on memory. Readers that wait come before read-ahead, and
+ * their topics take turns. A download that has begun continues if its reader gives up.
  */
 import { type Io, nextTurn, stopIfBroken, type Timer } from "../../io/mod.ts";
+import type { Uuid } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import type { SpanContent } from "./chunk_index.ts";
 
@@ -11,11 +12,13 @@ const RUNNING_MAX = 32;
 const RESERVED_COUNT = 8;
 const AHEAD_COUNT_MAX = 32;
 const QUEUED_MAX = 10_000;
-/** How long an unread result keeps its memory against other readers, and how long any result stays. */
-const HOLD_MS = 5_000;
+/** How long a result keeps its memory against other readers: until its first read, and between two reads. Its reader may never return. */
+const HOLD_MS = { first: 1_000, next: 200 };
+/** How long any result stays. */
 const IDLE_MS = 30_000;
-/** How long a failure is reported before the next attempt. Also the interval of the cleanup. */
+/** How long a failure is reported before the next attempt, and how long a download stays in the queue without a reader. */
 const RETRY_MS = 500;
+const CLEANUP_MS = 250;
 /** Each result counts as at least this part of the cache, so that the lists stay short. */
 const ENTRIES_MAX = 4_096;
 /** Results that have been read serve only a reader close behind. More of them would make the garbage collector run all the time. */
@@ -29,16 +32,18 @@ export interface Download {
   end: number;
   /** Number of blocks to read ahead after this one. It doubles if a reader has to wait for this one, so slow readers take little memory. */
   aheadCount: number;
+  /** The memory that it takes. An estimate until the chunk is known. */
+  bytes: number;
   content: SpanContent | null;
   error: Error | null;
-  /** Each is called once: at the end of the download, or when a failed one is forgotten. */
+  /** Each is called once: when the download ends or is forgotten, or after a while in the queue. A reader that still waits asks again. */
   readonly waiters: Set<() => void>;
 }
 
 interface Entry extends Download {
-  /** Sets `from` and `end`. */
-  readonly load: (download: Download) => Promise<SpanContent>;
-  bytes: number;
+  /** Sets `from` and `end`. Returns only the size if that is far above `bytes`. */
+  readonly load: (download: Download) => Promise<SpanContent | number>;
+  holdMs: number;
   /** Whether no reader has reached its end yet. */
   isUnread: boolean;
   /** Monotonic time of the latest read, or of the latest change. */
@@ -51,7 +56,9 @@ export class Downloads {
   readonly #io: Io;
   readonly #bytesMax: number;
   readonly #byPartition = new Map<Partition, Set<Entry>>();
-  readonly #queued = new Set<Entry>();
+  /** The topic whose turn is next comes first. */
+  readonly #queues = new Map<Uuid, Set<Entry>>();
+  #queuedCount = 0;
   /** The least recently used first. */
   readonly #finished = new Set<Entry>();
   #runningCount = 0;
@@ -81,16 +88,16 @@ export class Downloads {
 
   /** Begins a download for a reader that waits, or queues it. Returns null if the queue is full. */
   request(download: NewDownload): Download | null {
-    if (this.#queued.size >= QUEUED_MAX || this.#isClosed) return null;
+    const isFull = this.#queuedCount >= QUEUED_MAX && this.#queues.has(download.partition.topicId);
+    if (isFull || this.#isClosed) return null;
     const entry = this.#add(download);
-    this.#queued.add(entry);
-    this.#startQueued();
+    this.#enqueue(entry);
     return entry;
   }
 
   /** Unread results may fill half of the cache. */
   mayReadAhead(bytes: number): boolean {
-    const isIdle = this.#queued.size === 0 && this.#runningCount < RUNNING_MAX - RESERVED_COUNT && !this.#isClosed;
+    const isIdle = this.#queuedCount === 0 && this.#runningCount < RUNNING_MAX - RESERVED_COUNT && !this.#isClosed;
     return isIdle && this.#unreadBytes + bytes <= this.#bytesMax / 2;
   }
 
@@ -107,6 +114,7 @@ export class Downloads {
     if (!this.#finished.delete(entry)) return;
     this.#finished.add(entry);
     entry.usedAt = this.#io.clock.mono();
+    entry.holdMs = HOLD_MS.next;
     if (!hasReachedEnd || !entry.isUnread) return;
     entry.isUnread = false;
     this.#unreadBytes -= entry.bytes;
@@ -126,27 +134,46 @@ export class Downloads {
   #add(download: NewDownload): Entry {
     const { partition, partition: { leaderEpoch } } = download;
     const state = { content: null, error: null, waiters: new Set<() => void>(), isUnread: true, usedAt: this.#io.clock.mono() };
-    const entry = { ...download, ...state, leaderEpoch, bytes: this.#counted(download.bytes) };
+    const entry = { ...download, ...state, leaderEpoch, holdMs: HOLD_MS.first, bytes: this.#counted(download.bytes) };
     this.#byPartition.set(partition, (this.#byPartition.get(partition) ?? new Set<Entry>()).add(entry));
-    this.#timer ??= this.#io.timers.after(RETRY_MS, () => this.#clean(), false);
+    this.#timer ??= this.#io.timers.after(CLEANUP_MS, () => this.#clean(), false);
     return entry;
   }
 
+  get #queued(): readonly Entry[] {
+    return [...this.#queues.values()].flatMap((queue) => [...queue]);
+  }
+
+  #enqueue(entry: Entry): void {
+    const { topicId } = entry.partition;
+    this.#queues.set(topicId, (this.#queues.get(topicId) ?? new Set<Entry>()).add(entry));
+    this.#queuedCount++;
+    this.#startQueued();
+  }
+
+  #dequeue(entry: Entry): void {
+    const queue = this.#queues.get(entry.partition.topicId);
+    if (queue?.delete(entry)) this.#queuedCount--;
+    if (queue?.size === 0) this.#queues.delete(entry.partition.topicId);
+  }
+
   #startQueued(): void {
-    for (const entry of this.#queued) {
+    for (const [topicId, queue] of this.#queues) {
+      const entry = queue.values().next().value!;
       if (this.#runningCount >= RUNNING_MAX || !this.#makeRoom(entry.bytes)) return;
-      this.#queued.delete(entry);
+      this.#dequeue(entry);
+      if (this.#queues.delete(topicId)) this.#queues.set(topicId, queue);
       void this.#run(entry);
     }
   }
 
   /** A single download may exceed the limit. Otherwise a very large batch could never be read. */
   #makeRoom(bytes: number): boolean {
-    const heldSince = this.#io.clock.mono() - HOLD_MS;
+    const now = this.#io.clock.mono();
     for (const entry of this.#finished) {
       const isFull = this.#bytes + bytes > this.#bytesMax;
       if (!isFull && this.#bytes - this.#unreadBytes <= READ_BYTES_MAX) break;
-      if (entry.error === null && (!entry.isUnread || isFull && entry.usedAt <= heldSince)) this.#remove(entry);
+      if (entry.error === null && (!entry.isUnread || isFull && now - entry.usedAt >= entry.holdMs)) this.#remove(entry);
     }
     return this.#bytes + bytes <= this.#bytesMax || this.#bytes === 0;
   }
@@ -157,7 +184,9 @@ export class Downloads {
     // One download begins in each turn. Many at once would also end at once, and delay the other clients.
     await (this.#turn = this.#turn.then(() => nextTurn(this.#io)));
     try {
-      entry.content = await entry.load(entry);
+      const loaded = await entry.load(entry);
+      if (typeof loaded === "number") return this.#queueAgain(entry, loaded);
+      entry.content = loaded;
     } catch (error) {
       stopIfBroken(this.#io, error);
       entry.error = error as Error;
@@ -169,8 +198,16 @@ export class Downloads {
     this.#runningCount--;
     this.#finished.add(entry);
     if (this.#isClosed) return this.#remove(entry);
-    wake(entry);
+    wake([entry]);
     this.#startQueued();
+  }
+
+  #queueAgain(entry: Entry, bytes: number): void {
+    this.#runningCount--;
+    this.#count(entry, -entry.bytes);
+    entry.bytes = bytes;
+    if (this.#isClosed) this.#remove(entry);
+    else this.#enqueue(entry);
   }
 
   #count({ isUnread }: Entry, bytes: number): void {
@@ -180,24 +217,27 @@ export class Downloads {
 
   #remove(entry: Entry): void {
     if (this.#finished.delete(entry)) this.#count(entry, -entry.bytes);
-    this.#queued.delete(entry);
+    this.#dequeue(entry);
     const others = this.#byPartition.get(entry.partition);
     if (others?.delete(entry) && others.size === 0) this.#byPartition.delete(entry.partition);
-    wake(entry);
+    wake([entry]);
   }
 
   #clean(): void {
     const now = this.#io.clock.mono();
-    for (const entry of [...this.#finished, ...this.#queued]) {
-      if (now - entry.usedAt >= (entry.error === null ? IDLE_MS : RETRY_MS)) this.#remove(entry);
+    const queued = this.#queued;
+    for (const entry of queued) if (entry.waiters.size > 0) entry.usedAt = now;
+    for (const entry of [...queued, ...this.#finished]) {
+      if (now - entry.usedAt >= (entry.content === null ? RETRY_MS : IDLE_MS)) this.#remove(entry);
     }
+    wake(queued);
     this.#startQueued();
-    this.#timer = this.#byPartition.size === 0 ? null : this.#io.timers.after(RETRY_MS, () => this.#clean(), false);
+    this.#timer = this.#byPartition.size === 0 ? null : this.#io.timers.after(CLEANUP_MS, () => this.#clean(), false);
   }
 }
 
-function wake({ waiters }: Download): void {
-  const all = [...waiters];
-  waiters.clear();
+function wake(downloads: readonly Download[]): void {
+  const all = new Set(downloads.flatMap(({ waiters }) => [...waiters]));
+  for (const { waiters } of downloads) waiters.clear();
   for (const waiter of all) waiter();
 }

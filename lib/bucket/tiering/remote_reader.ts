@@ -118,14 +118,14 @@ export class RemoteReader implements RemoteLogs {
     return this.#downloads.request({ partition, from: offset, end: offset + 1, aheadCount: 1, bytes, load });
   }
 
-  /** Downloads the block that has `offset`. @throws {RecordsUnavailable} */
-  async #download(download: Download, offset: number): Promise<SpanContent> {
+  /** Downloads the block that has `offset`. Returns only its size if a large batch needs more memory. @throws {RecordsUnavailable} */
+  async #download(download: Download, offset: number): Promise<SpanContent | number> {
     const { partition } = download;
     const attempt = async () => {
       const [chunk] = await this.#index.chunksFrom(partition, offset);
       const span = (await this.#index.spansOf(partition, chunk!)).find(({ end }) => end > offset)!;
       Object.assign(download, { from: span.from, end: span.end });
-      return await this.#index.download(partition, span);
+      return span.bytes > 2 * download.bytes ? span.bytes : await this.#index.download(partition, span);
     };
     try {
       return await attempt().catch((error: unknown) => {

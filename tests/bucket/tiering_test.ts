@@ -129,6 +129,14 @@ test("records leave the disk, and stay readable through a cache that is smaller 
   expect(bucketOf(cluster).remoteLogs.cachedBytes).toBeLessThanOrEqual(8_000);
 });
 
+test("the cache holds only one batch that is larger than it, however many are read at once", async () => {
+  await using cluster = await start(newBucket(), {}, withLimits({ blockBytes: 1_000, cacheBytes: 8_000 }));
+  await write(cluster, "orders", ...valuesOf(4, 10_000));
+  await evictAll(cluster);
+  const cachedAfter = (offset: number) => readAt(cluster, offset).then(() => bucketOf(cluster).remoteLogs.cachedBytes);
+  expect(Math.max(...await Promise.all([0, 1, 2, 3].map(cachedAfter)))).toBeLessThan(20_000);
+});
+
 test("a topic with records becomes tiered by the default of the cluster, and a compacted one does not", async () => {
   const topics = [{ name: "orders", configs: new Map() }, { name: "users", configs: new Map([["cleanup.policy", "compact"]]) }];
   await using cluster = await newBucket().start({ "log.local.retention.bytes": "0" }, {
@@ -262,6 +270,18 @@ test("a search by time covers the bucket and the disk, and leaves out deleted re
   expect(await offsetsAt(cluster, 0, 250, 350, 850, MAX_TIMESTAMP)).toEqual([1, 2, 4, null, 4]);
   await writeAt(cluster, 1_000);
   expect(await offsetsAt(cluster, 850, MAX_TIMESTAMP)).toEqual([10, 10]);
+});
+
+test("records without a timestamp do not hide the largest one, and age from their upload", async () => {
+  await using cluster = await start(newBucket(), { "retention.ms": `${HOUR_MS}` });
+  for (const timestamp of [100, -1, 300, 200]) {
+    await writeAt(cluster, timestamp);
+    await evictAll(cluster);
+  }
+  expect(await offsetsAt(cluster, EARLIEST, MAX_TIMESTAMP)).toEqual([1, 2]);
+  await configure(cluster, { "retention.ms": "1" });
+  cluster.setClockAhead(1, 1_000);
+  await copyAll(cluster, () => leaderOf(cluster).logStartOffset === 4);
 });
 
 test("a new replica skips the history, serves it as the leader, and knows its leader epochs", async () => {
@@ -457,6 +477,8 @@ test("if the bucket loses a manifest, nothing is written until it is back", asyn
   const content = readFileSync(manifest);
   rmSync(manifest);
   await cluster.start(1);
+  await round(cluster);
+  await expect(offsetsAt(cluster, MAX_TIMESTAMP)).rejects.toThrow("The bucket lacks the offsets 1 to 1");
   await write(cluster, "orders", "c");
   expect(await round(cluster)).toBe(false);
   expect(bucketOf(cluster).health.problem).toContain('lacks the offsets 1 to 1 of "orders-0"');

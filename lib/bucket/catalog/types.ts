@@ -14,9 +14,12 @@ export const keyOf = ({ topicId, partition }: PartitionKey): string => `${topicI
 
 /** What tiered storage needs to find records in a chunk. Chunks from before version level 5 lack it. */
 export interface ChunkSummary {
-  /** The time of the first batch with records, and the latest time of all. Records without a timestamp count as new. -1 if there is none. */
+  /** The time of the first batch with records, or -1. Records without a timestamp count as new. */
   readonly firstMs: number;
+  /** The largest timestamp, or -1. */
   readonly newestMs: number;
+  /** The time of the upload, if some records have no timestamp. They age from then on. */
+  readonly untimedMs?: number;
   /** The leader epochs in ascending order, each with its first offset. */
   readonly epochs: readonly (readonly [epoch: number, offset: number])[];
   readonly trailerBytes: number;

@@ -53,13 +53,14 @@ export function encodeTrailer(
 ): { readonly trailer: Uint8Array; readonly summary: ChunkSummary } {
   const blocks: Block[] = [];
   const epochs: [number, number][] = [];
-  let firstMs = -1;
+  let [firstMs, hasUntimed] = [-1, false];
   forEachBatch(batches, (at, size) => {
     if (blocks.length === 0 || blocks.at(-1)!.bytes + size > blockBytes) blocks.push({ bytes: 0, endOffset: 0, newestMs: -1, crc: 0 });
     const block = blocks.at(-1)!;
     block.bytes += size;
     block.endOffset = lastOffsetOf(batches, at) + 1;
-    block.newestMs = Math.max(block.newestMs, timeOfBatch(batches, at, nowMs));
+    block.newestMs = Math.max(block.newestMs, timeOfBatch(batches, at, -1));
+    hasUntimed ||= timeOfBatch(batches, at, Infinity) === Infinity;
     block.crc = crc32c(batches, at, at + UNCHECKED_BYTES, block.crc);
     if (firstMs < 0) firstMs = timeOfBatch(batches, at, Number.MAX_SAFE_INTEGER);
     if (leaderEpochOf(batches, at) > (epochs.at(-1)?.[0] ?? -1)) epochs.push([leaderEpochOf(batches, at), baseOffsetOf(batches, at)]);
@@ -69,7 +70,8 @@ export function encodeTrailer(
   trailer.set(json);
   writeInt32(trailer, json.length, json.length);
   const newestMs = blocks.reduce((max, block) => Math.max(max, block.newestMs), -1);
-  return { trailer, summary: { firstMs, newestMs, epochs, trailerBytes: trailer.length, trailerCrc: crc32c(trailer) } };
+  const times = { firstMs, newestMs, ...hasUntimed && { untimedMs: nowMs } };
+  return { trailer, summary: { ...times, epochs, trailerBytes: trailer.length, trailerCrc: crc32c(trailer) } };
 }
 
 /** Returns null if the bytes are not those of the chunk. */

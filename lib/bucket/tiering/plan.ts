@@ -48,9 +48,10 @@ export function expiryOf(
   const oldestMs = retentionMs < 0 ? -Infinity : nowMs - retentionMs;
   let excess = retentionBytes < 0 ? -1 : chunks.reduce((sum, chunk) => sum + recordBytes(chunk), -retentionBytes);
   for (const chunk of chunks) {
-    const { firstMs = Infinity, newestMs = Infinity, isCut } = chunk;
+    const { firstMs = Infinity, newestMs = Infinity, untimedMs = -1, isCut } = chunk;
     excess -= recordBytes(chunk);
-    if (excess < 0 && newestMs >= oldestMs) return { startOffset, partlyExpired: !isCut && firstMs < oldestMs - delayMs ? chunk : null };
+    const isKept = excess < 0 && (newestMs >= oldestMs || untimedMs >= oldestMs);
+    if (isKept) return { startOffset, partlyExpired: !isCut && firstMs < oldestMs - delayMs ? chunk : null };
     startOffset = chunk.endOffset;
   }
   return { startOffset, partlyExpired: null };

@@ -79,7 +79,7 @@ export class RemoteReader implements RemoteLogs {
       from = isLargest ? end : chunks.at(-1)?.endOffset ?? end;
     }
     // Without this, a search would skip the records that the catalog lacks.
-    if (best === null) await this.#within(deadline, this.#index.chunksFrom(partition, end - 1));
+    await this.#within(deadline, this.#index.chunksFrom(partition, end - 1));
     return best;
   }
 

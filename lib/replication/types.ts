@@ -161,7 +161,7 @@ export interface Partition {
   readonly compactingTo: number;
   /** The size on this node's disk. */
   readonly sizeBytes: number;
-  /** An estimate that includes the records which are only in the bucket. Lacks them until the controller's first report. Null until the controller has reported their size. */
+  /** An estimate that includes the records which are only in the bucket. Null until the controller has reported their size. */
   readonly totalBytes: number | null;
   readonly settings: TopicConfig;
 

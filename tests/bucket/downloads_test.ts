@@ -62,3 +62,14 @@ test("batches that are larger than the cache are downloaded one at a time", asyn
   await cache.pass(1_000);
   expect(cache.loaded.length).toBe(3);
 });
+
+test("a consumer that fetches once a minute finds its block, which does not keep others from reading ahead", async () => {
+  const cache = new SmallCache();
+  const download = cache.request("orders");
+  await cache.pass(60_000);
+  expect(cache.downloads.find(download.partition, 0)).toBe(download);
+  expect(cache.downloads.mayReadAhead(BLOCK_BYTES)).toBe(true);
+  cache.downloads.used(download, true);
+  await cache.pass(60_000);
+  expect(cache.downloads.bytes).toBe(0);
+});

@@ -14,8 +14,10 @@ const AHEAD_COUNT_MAX = 32;
 const QUEUED_MAX = 10_000;
 /** How long a result keeps its memory against other readers: until its first read, and between two reads. Its reader may never return. */
 const HOLD_MS = { first: 1_000, next: 200 };
-/** How long any result stays. */
+/** How long a result stays after it was read. One that is unread then no longer limits read-ahead. */
 const IDLE_MS = 30_000;
+/** How long an unread result stays while there is room. A slow consumer whose other partitions have records never waits for a download. */
+const UNREAD_MS = 600_000;
 /** How long a failure is reported before the next attempt, and how long a download stays in the queue without a reader. */
 const RETRY_MS = 500;
 const CLEANUP_MS = 250;
@@ -44,7 +46,8 @@ interface Entry extends Download {
   /** Sets `from` and `end`. Returns only the size if that is far above `bytes`. */
   readonly load: (download: Download) => Promise<SpanContent | number>;
   holdMs: number;
-  /** Whether no reader has reached its end yet. */
+  keptMs: number;
+  /** Whether no reader has reached its end yet, and one is expected soon. */
   isUnread: boolean;
   /** Monotonic time of the latest read, or of the latest change. */
   usedAt: number;
@@ -115,9 +118,9 @@ export class Downloads {
     this.#finished.add(entry);
     entry.usedAt = this.#io.clock.mono();
     entry.holdMs = HOLD_MS.next;
-    if (!hasReachedEnd || !entry.isUnread) return;
-    entry.isUnread = false;
-    this.#unreadBytes -= entry.bytes;
+    if (!hasReachedEnd) return;
+    entry.keptMs = IDLE_MS;
+    this.#release(entry);
     this.#startQueued();
   }
 
@@ -127,6 +130,11 @@ export class Downloads {
     for (const entry of [...this.#queued, ...this.#finished]) this.#remove(entry);
   }
 
+  #release(entry: Entry): void {
+    if (entry.isUnread) this.#unreadBytes -= entry.bytes;
+    entry.isUnread = false;
+  }
+
   #counted(bytes: number): number {
     return Math.max(bytes, Math.ceil(this.#bytesMax / ENTRIES_MAX));
   }
@@ -134,7 +142,7 @@ export class Downloads {
   #add(download: NewDownload): Entry {
     const { partition, partition: { leaderEpoch } } = download;
     const state = { content: null, error: null, waiters: new Set<() => void>(), isUnread: true, usedAt: this.#io.clock.mono() };
-    const entry = { ...download, ...state, leaderEpoch, holdMs: HOLD_MS.first, bytes: this.#counted(download.bytes) };
+    const entry = { ...download, ...state, leaderEpoch, holdMs: HOLD_MS.first, keptMs: UNREAD_MS, bytes: this.#counted(download.bytes) };
     this.#byPartition.set(partition, (this.#byPartition.get(partition) ?? new Set<Entry>()).add(entry));
     this.#timer ??= this.#io.timers.after(CLEANUP_MS, () => this.#clean(), false);
     return entry;
@@ -228,7 +236,8 @@ export class Downloads {
     const queued = this.#queued;
     for (const entry of queued) if (entry.waiters.size > 0) entry.usedAt = now;
     for (const entry of [...queued, ...this.#finished]) {
-      if (now - entry.usedAt >= (entry.content === null ? RETRY_MS : IDLE_MS)) this.#remove(entry);
+      if (now - entry.usedAt >= (entry.content === null ? RETRY_MS : entry.keptMs)) this.#remove(entry);
+      else if (now - entry.usedAt >= IDLE_MS) this.#release(entry);
     }
     wake(queued);
     this.#startQueued();

@@ -22,6 +22,7 @@ import { ask, fetchFrame } from "./support/wire.ts";
 
 const GIGABYTES = Number(process.argv[2] ?? 20);
 const ROUND_TRIP_MS = 50;
+const LAG_MS = 10_000;
 /** The topics with their numbers of partitions. Each has half of the history. */
 const TOPICS = { narrow: 1, wide: 50 };
 const RECORD_BYTES = 10_000;
@@ -125,7 +126,7 @@ try {
     return nodes.at(-1)!;
   };
   const peerPort = freePort();
-  const broker = await start(peerPort, "--set", "bucket.lag.ms=10000");
+  const broker = await start(peerPort, "--set", `bucket.lag.ms=${LAG_MS}`);
   for (const [topic, partitions] of Object.entries(TOPICS)) await writeHistory(broker, topic, partitions);
   console.log(`The bucket has ${GIGABYTES} GB.`);
   link.delayMs = ROUND_TRIP_MS / 2;
@@ -136,6 +137,8 @@ try {
   console.log(`\nPeak memory: ${residentMib(broker.pid).peak.toFixed(0)} MiB. Load of the machine: ${loadavg()[0]!.toFixed(1)}`);
 
   const joinMs = await timed(() => join(broker, () => start(freePort(), "--join", `127.0.0.1:${peerPort}`)));
+  // The bucket must have the new number of replicas.
+  await Bun.sleep(LAG_MS);
   for (const { pid } of nodes) process.kill(pid, "SIGKILL");
   const cluster = await BarnabasCluster.prepare({ directory, env, flags: [...BUCKET, "--restore"] });
   printTable(`${GIGABYTES} GB of history, and the aim`, [

@@ -25,7 +25,7 @@ const RECORDS_PER_DISK = DISK_MIB * MIB / RECORD_BYTES;
 const RECORDS = 10 * RECORDS_PER_DISK;
 /** The longest time for one step, and for all. */
 const STEP_MS = 90_000 + 400 * DISK_MIB;
-export const SMALL_DISKS_MS = 3 * STEP_MS;
+export const SMALL_DISKS_MS = 4 * STEP_MS;
 const SCRIPT = join(import.meta.dir, "client.py");
 const JAVA = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 

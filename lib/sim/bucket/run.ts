@@ -219,12 +219,12 @@ export class BucketRun {
     this.#store.heal();
     this.#until("The end of the faults", () => site.nodes.areServing);
     const behindMs = this.#draws.between(0, SECOND_WORK_MS + 2 * this.#lagMs);
-    const known = [...site.nodes.running[survivor - 1]!.controller.image.topics.values()];
+    const { controller } = site.nodes.running[survivor - 1]!;
     site.inject([{ kind: "kill", node: survivor, at: 0, forMs: 2 * behindMs }]);
     this.#pass(behindMs);
     site.stopClients();
     this.#tierChecks!.stop();
-    this.#await("The rescue", site.rescue(survivor, known));
+    this.#await("The rescue", site.rescue(survivor, [...controller.image.topics.values()]));
     this.#until("The start after the rescue", () => site.nodes.areServing);
     this.#checkTiers(site);
     if (site.revived.size > 0) this.#background(this.#client(site, "operator", (client) => confirmLosses(client, site)));

@@ -4,6 +4,7 @@ import type { UploadedLog } from "../../replication/types.ts";
 import { isTiered, type MetadataImage, type PartitionTier, type TierChange } from "../../state/mod.ts";
 import { type Catalog, indexAt } from "../catalog/catalog.ts";
 import { type Chunk, endOf, type IndexedChunk, isIndexed, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";
+import { LOST_ADVICE, StepFailed } from "../errors.ts";
 import type { ChunkQuery, LogState, TieringRules } from "../messages.ts";
 import { timeOfBatch } from "../objects/chunk.ts";
 import { isFinal } from "../upload/plan.ts";
@@ -82,6 +83,7 @@ export function uploadedLog({ packs }: Catalog, copy: PartitionCopy, log: LogSta
   return { leaderEpoch: log.leaderEpoch, endOffset: unsafe?.baseOffset ?? endOf(copy), bytes };
 }
 
+/** @throws {StepFailed} if a search by time would skip records that the catalog lacks. */
 export function locate(copy: PartitionCopy | undefined, { from, end, sinceMs, isLargest }: ChunkQuery): readonly IndexedChunk[] {
   const chunks = copy?.chunks ?? [];
   const found: IndexedChunk[] = [];
@@ -89,6 +91,11 @@ export function locate(copy: PartitionCopy | undefined, { from, end, sinceMs, is
     const chunk = chunks[at]!;
     if (chunk.baseOffset >= end) break;
     if (isIndexed(chunk) && chunk.newestMs >= sinceMs) found.push(chunk);
+  }
+  const searchesToEnd = isLargest || sinceMs >= 0 && found.length === 0;
+  const storedEnd = Math.max(from, copy === undefined ? 0 : endOf(copy));
+  if (searchesToEnd && storedEnd < end) {
+    throw new StepFailed(`The bucket lacks the offsets ${storedEnd} to ${end - 1}, which have left the disks. ${LOST_ADVICE}`);
   }
   if (!isLargest) return found;
   // The latest time of the other chunks may be that of a record outside the range.

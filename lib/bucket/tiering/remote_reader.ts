@@ -78,8 +78,6 @@ export class RemoteReader implements RemoteLogs {
       }
       from = isLargest ? end : chunks.at(-1)?.endOffset ?? end;
     }
-    // Without this, a search would skip the records that the catalog lacks.
-    await this.#within(deadline, this.#index.chunksFrom(partition, end - 1));
     return best;
   }
 

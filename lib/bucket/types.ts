@@ -24,6 +24,8 @@ export interface BucketHealth {
   readonly unconfirmedTopicCount: number;
   /** Number of topics that have lost records without a deletion. Nothing expires in the bucket until `confirm`. */
   readonly lostTopicCount: number;
+  /** The part of `lostTopicCount` that is in `BucketStatus.lackingTopics`. Older versions leave it out. */
+  readonly lackingTopicCount?: number;
 }
 
 /** What a restore would find. */
@@ -77,6 +79,8 @@ export interface BucketStatus {
   readonly contents: BucketContents | null;
   /** The topics that are being restored, or that wait for `confirm`. */
   readonly restores: readonly TopicRestoreStatus[];
+  /** The tiered topics with records that neither the disks nor the bucket have. `confirm` gives them up. Older versions leave it out. */
+  readonly lackingTopics?: readonly string[];
   /** The running or latest verification on the current controller. */
   readonly verification: Verification | null;
 }
@@ -117,8 +121,14 @@ export interface TopicToRestore {
 /** The bucket of a running node. The controller executes the operations. After REQUEST_TIMED_OUT, the outcome is unknown. */
 export interface Bucket {
   readonly health: BucketHealth;
-  /** Requests that this node has sent to the bucket since its start, and the bytes that it has written. */
-  readonly stats: { readonly requests: number; readonly failedRequests: number; readonly uploadedBytes: number };
+  /** Requests that this node has sent to the bucket since its start, and the bytes that it has written and read. */
+  readonly stats: {
+    readonly requests: number;
+    readonly failedRequests: number;
+    readonly uploadedBytes: number;
+    readonly downloadedBytes: number;
+  };
+  readonly remoteLogs: { readonly cachedBytes: number };
   status(deadline: Deadline): Promise<Row<BucketStatus>>;
   /** Starts a verification, unless one is running. `status` shows its progress. Damaged objects are uploaded again. */
   verify(deadline: Deadline): Promise<Row<Verification>>;

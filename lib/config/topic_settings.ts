@@ -11,8 +11,8 @@ import {
   INDEX_SIZE,
   LZ4_LEVEL,
   NO_JITTER,
-  NO_REMOTE_STORAGE,
   SYNCED,
+  UPLOADED_IN_ROUNDS,
   ZSTD_LEVEL,
 } from "./no_effect.ts";
 import { type Synonym, unitMs } from "./setting.ts";
@@ -97,12 +97,10 @@ export const topicSettings = [
     THROTTLED,
   ),
   long("local.retention.bytes", -2, "Size of a partition that stays on the local disk: -2 is retention.bytes", {
-    ...NO_REMOTE_STORAGE,
     min: -2,
     synonyms: broker("log.local.retention.bytes"),
   }),
   long("local.retention.ms", -2, "Age up to which records stay on the local disk: -2 is retention.ms", {
-    ...NO_REMOTE_STORAGE,
     min: -2,
     synonyms: broker("log.local.retention.ms"),
   }),
@@ -156,18 +154,17 @@ export const topicSettings = [
     synonyms: broker("log.preallocate"),
   }),
   limit("remote.copy.lag.bytes", -1, "Amount of newer data after which a segment is copied to remote storage", {
-    ...NO_REMOTE_STORAGE,
+    ...UPLOADED_IN_ROUNDS,
     synonyms: broker("log.remote.copy.lag.bytes"),
   }),
   limit("remote.copy.lag.ms", 0, "Age at which a segment is copied to remote storage", {
-    ...NO_REMOTE_STORAGE,
+    ...UPLOADED_IN_ROUNDS,
     synonyms: broker("log.remote.copy.lag.ms"),
   }),
-  flag("remote.log.copy.disable", false, "Whether segments are no longer copied to remote storage", NO_REMOTE_STORAGE),
-  flag("remote.log.delete.on.disable", false, "Whether remote segments are deleted when remote storage is disabled", NO_REMOTE_STORAGE),
-  flag("remote.storage.enable", false, "Whether segments are copied to remote storage", {
-    oneOf: ["false"],
-    form: { accepted: 'only "false", because Barnabas has no remote storage' },
+  flag("remote.log.copy.disable", false, "Whether no more records leave the disks. Those in the bucket stay readable"),
+  flag("remote.log.delete.on.disable", false, "Whether remote.storage.enable=false may delete the records that only the bucket has"),
+  flag("remote.storage.enable", false, "Whether old records leave the disks, and are read from the bucket", {
+    synonyms: broker("log.remote.storage.enable"),
   }),
   long("retention.bytes", -1, "Size of a partition above which its oldest segments are deleted: a negative number is no limit", {
     synonyms: broker("log.retention.bytes"),

@@ -22,7 +22,7 @@ import { Patience } from "./patience.ts";
 import { PendingDeletions } from "./cleanup/pending_deletions.ts";
 import { recover } from "./checkpoint/recovery.ts";
 import { DEFAULT_LOG_SETTINGS, type StorageSettings } from "./settings.ts";
-import { DiskSpaceMonitor } from "./directory/disk_space_monitor.ts";
+import { DiskSpaceMonitor, type SpaceListener } from "./directory/disk_space_monitor.ts";
 import type { Backpressure, DamageReport, LogSettings, OtherReplicas, Storage, StorageHealth, StorageStats } from "./types.ts";
 import { WalFiles } from "./wal/file.ts";
 import type { WalPosition } from "./wal/frame.ts";
@@ -32,6 +32,8 @@ import { Witness } from "./directory/witness.ts";
 import { Writeback } from "./checkpoint/writeback.ts";
 
 const FILE_MS = 30_000;
+/** Fewer bytes are not worth an early upload. */
+const UPLOAD_BYTES_MIN = 256 * 1024;
 
 export class NodeStorage implements Storage {
   readonly raft: StoredRaft;
@@ -65,6 +67,9 @@ export class NodeStorage implements Storage {
   /** Numbers of the WAL files in use, oldest first. Files created since the last checkpoint may be missing from this list. */
   #generations: number[] = [];
   #worksInBackground = false;
+  #onUploadNeeded = (): void => {};
+  /** Whether tiered logs are making room. */
+  #isShortOfSpace = false;
   #closing = false;
 
   constructor(plainIo: Io, settings: StorageSettings, directory: string, claim: DataDirectory) {
@@ -88,7 +93,7 @@ export class NodeStorage implements Storage {
     });
     this.raft = new StoredRaft(io, `${directory}/raft`);
     this.witness = new Witness(io, directory, (error) => this.#backgroundFailed("witness", error));
-    this.#space = new DiskSpaceMonitor(io, directory, settings, () => this.#spaceChanged());
+    this.#space = new DiskSpaceMonitor(io, directory, settings, () => this.#spaceChanged(), (space) => this.#spaceChecked(space));
     this.#writeback = new Writeback(io, settings, {
       drained: () => this.#wal?.wake(),
       failed: (error) => this.#backgroundFailed("segment.write", error),
@@ -239,6 +244,16 @@ export class NodeStorage implements Storage {
 
   uncompactedOffsets(): ReadonlyMap<Uuid, number> {
     return this.#sumByTopic((log) => log.settings.cleanupPolicy.compact && log.cleanedTo === 0 ? log.logEndOffset - log.logStartOffset : 0);
+  }
+
+  async evict(): Promise<void> {
+    if (this.#worksInBackground) await this.#maintenance.evict();
+    // A check of the space evicts as many more records as the disk needs.
+    if (this.#isShortOfSpace || this.#space.isFull) await this.#space.check();
+  }
+
+  onUploadNeeded(listener: () => void): void {
+    this.#onUploadNeeded = listener;
   }
 
   postponeCompaction(ms: number): void {
@@ -425,7 +440,7 @@ export class NodeStorage implements Storage {
       files: this.#files,
       pool: new BufferPool({ idleBytesMax: settings.idleBufferBytes }, io),
       indexes: new IndexCache(settings.indexCacheBytes),
-      admit: (byteLength, internal) => this.#admit(byteLength, internal),
+      admit: (byteLength, internal, isTieredCopy) => this.#admit(byteLength, internal, isTieredCopy),
       commit: (log, baseOffset, end, bytes) => this.#wal!.append(log, baseOffset, end, bytes),
       record: (write, becameDurable) => this.#record(write, becameDurable),
       unwritten: (log, byteLength, isInNetworkBuffer) => this.#writeback.unwritten(log, byteLength, isInNetworkBuffer),
@@ -454,9 +469,11 @@ export class NodeStorage implements Storage {
   }
 
   /** Checks whether an append is possible now. @throws {DiskFull} @throws {Overloaded} @throws {Closed} @throws {StorageFailed} */
-  #admit(byteLength: number, internal: boolean): void {
+  #admit(byteLength: number, internal: boolean, isTieredCopy = false): void {
     this.#wal!.admit(byteLength, internal);
-    if (this.#space.isFull && !internal) {
+    // A leader with more space could fill this disk completely. The node could then not even store an eviction.
+    const isExhausted = isTieredCopy && this.#space.isExhaustedBy(byteLength + this.#wal!.queuedBytes + this.#writeback.bytes);
+    if (this.#space.isFull && !internal || isExhausted) {
       throw new DiskFull(
         `Cannot append: the disk of "${this.#directory}" is nearly full. Delete records or topics, or free space. Appends then work again`,
       );
@@ -499,8 +516,25 @@ export class NodeStorage implements Storage {
     this.#wal?.fail(`${what} failed: ${error instanceof Error ? error.message : String(error)}`);
   }
 
+  #spaceChecked({ usableBytes, lowBytes }: Parameters<SpaceListener>[0]): void {
+    // No record leaves before the end of its round. So a round must be small enough to end before the disk is full.
+    if (usableBytes < 2 * lowBytes && this.#maintenance.unuploadedBytes >= lowBytes / 2) this.#onUploadNeeded();
+    // A quarter more, so that segments leave in bulk.
+    const missingBytes = usableBytes < lowBytes ? 1.25 * lowBytes - usableBytes : 0;
+    const evictableBytes = missingBytes > 0 && this.#worksInBackground && !this.#closing ? this.#maintenance.evictableBytes : 0;
+    this.#isShortOfSpace = evictableBytes > 0;
+    this.#pendingDeletions.diskIsFull(this.#space.isFull || this.#isShortOfSpace);
+    if (!this.#isShortOfSpace) return;
+    void this.#maintenance.evict(missingBytes).then(() => {
+      const bytesLeft = this.#maintenance.evictableBytes;
+      const isStillShort = evictableBytes - bytesLeft < missingBytes;
+      // On a disk that other data has filled, early uploads would only cost requests.
+      if (isStillShort && bytesLeft >= Math.max(UPLOAD_BYTES_MIN, usableBytes / 4)) this.#onUploadNeeded();
+    });
+  }
+
   #spaceChanged(): void {
-    this.#pendingDeletions.diskIsFull(this.#space.isFull);
+    this.#pendingDeletions.diskIsFull(this.#space.isFull || this.#isShortOfSpace);
     this.#healthChanged();
     this.#wal?.wake();
     this.#writeback.look();

@@ -32,7 +32,7 @@ const id = expect.stringMatching(/^[\w-]{22}$/);
 describe("barnabas topic", () => {
   test("lists, describes, changes, extends and deletes", async () => {
     expect((await cli("topic", "list")).out).toMatch(
-      /^TOPIC +PARTITIONS +REPLICAS +TROUBLE\n(?:clicks +1 +1 +-\n)(?:.*\n)*orders +2 +1 +-\n/,
+      /^TOPIC +PARTITIONS +REPLICAS +LOCAL SIZE +TOTAL SIZE +TROUBLE\n(?:clicks +1 +1 +0 B +0 B +-\n)(?:.*\n)*orders +2 +1 +0 B +0 B +-\n/,
     );
     expect(await cli("topic", "create", "made", "-p", "3", "-c", "retention.ms=60000")).toEqual({
       out: "",
@@ -40,13 +40,36 @@ describe("barnabas topic", () => {
       code: 0,
     });
     expect(await json("topic", "list", "ma*")).toEqual([
-      { name: "made", topicId: id, isInternal: false, partitions: 3, replicationFactor: 1, underReplicated: 0, offline: 0 },
+      {
+        name: "made",
+        topicId: id,
+        isInternal: false,
+        partitions: 3,
+        replicationFactor: 1,
+        underReplicated: 0,
+        offline: 0,
+        sizeBytes: 0,
+        totalSizeBytes: 0,
+      },
     ]);
     expect(await json("topic", "describe", "made")).toEqual([{
       name: "made",
       topicId: id,
       isInternal: false,
-      partitions: [0, 1, 2].map((partition) => ({ partition, leader: 1, leaderEpoch: 0, replicas: [1], isr: [1], start: 0, end: 0 })),
+      sizeBytes: 0,
+      totalSizeBytes: 0,
+      partitions: [0, 1, 2].map((partition) => ({
+        partition,
+        leader: 1,
+        leaderEpoch: 0,
+        replicas: [1],
+        isr: [1],
+        start: 0,
+        end: 0,
+        localStart: 0,
+        sizeBytes: 0,
+        totalSizeBytes: 0,
+      })),
       configs: [{ name: "retention.ms", value: "60000", source: "topic", noEffect: null }],
       impaired: [],
     }]);

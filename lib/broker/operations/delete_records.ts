@@ -30,7 +30,7 @@ export async function deleteRecordsBefore(
     return refused("LEADER_NOT_AVAILABLE", `Cannot delete the records of "${topic}-${index}": ${why}. Try again`);
   }
   try {
-    return { ok: true, value: await partition.value.deleteRecords(offset, deadline) };
+    return await advanceLogStart(services, partition.value, partition.value.deletionTarget(offset), deadline);
   } catch (error) {
     const name = kafkaErrorOf(error);
     if (name === "OFFSET_OUT_OF_RANGE") {
@@ -39,6 +39,25 @@ export async function deleteRecordsBefore(
     }
     return refused(name, error instanceof Error ? error.message : String(error));
   }
+}
+
+/**
+ * Deletes the committed records below `startOffset`, and returns the new log start. That of a tiered partition is in the metadata, and
+ * changes first. Otherwise the records would only count as gone from the disks.
+ */
+export async function advanceLogStart(
+  { controller }: Services,
+  led: Partition,
+  startOffset: number,
+  deadline: Deadline,
+): Promise<Row<number>> {
+  const { topic, topicId, partition, leaderEpoch } = led;
+  if (led.settings.log.localRetention !== undefined && startOffset > led.logStartOffset) {
+    const changes = [{ topicId, partition, leaderEpoch, action: "delete", startOffset }] as const;
+    await controller.changeBucket({ kind: "changeTiers", changes }, deadline);
+  }
+  if (led.isLeader && led.leaderEpoch === leaderEpoch) return { ok: true, value: await led.advanceLogStart(startOffset, deadline) };
+  return refused("NOT_LEADER_OR_FOLLOWER", `Cannot delete the records of "${topic}-${partition}": its leader has changed. Try again`);
 }
 
 /** Returns false if a client may have seen a higher high watermark: this node has just become leader (KIP-207), or may have been replaced. */

@@ -4,9 +4,16 @@
  * Repairing a pack, merging small chunks, and removing deleted or compacted records are one operation: the leader uploads offsets again.
  */
 import { invariant } from "../../io/mod.ts";
-import { type Catalog, type Draft, fits, overwrite } from "../catalog/catalog.ts";
-import { type Chunk, endOf, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";
+import { type Catalog, type Draft, fits, indexAt, overwrite } from "../catalog/catalog.ts";
+import { sizeOf } from "../catalog/contents.ts";
+import { type Chunk, endOf, isIndexed, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";
 import type { LogState, OffsetRange, UploadResult } from "../messages.ts";
+
+/** A merge can leave two small chunks, because it may fill the rest of one pack and begin another. */
+const STRANDED_MIN = 4;
+/** From this age on, or from this part of the size of a full chunk on, an object of its own costs less than repeated uploads. */
+const SETTLED_MS = 6 * 3_600_000;
+const SETTLED_SHARE = 1 / 4;
 
 export interface MergeRules {
   /** Chunks from this size on are not merged. */
@@ -18,7 +25,7 @@ export interface MergeRules {
 /** Applies what a leader reports about its log: deleted, compacted and lost records. */
 export function followLog(draft: Draft, log: LogState): void {
   const { catalog } = draft;
-  if (log.highWatermark < endOf(catalog.copyOf(log)!)) restartCopy(draft, log);
+  if (log.highWatermark < endOf(catalog.copyOf(log)!)) restartCopy(draft, log, keptEndOf(log));
   moveStart(draft, log, log.startOffset);
   if (log.cleanedTo === 0) return;
   for (const { pack: name, baseOffset, cleanedTo } of catalog.copyOf(log)!.chunks) {
@@ -30,13 +37,47 @@ export function followLog(draft: Draft, log: LogState): void {
   }
 }
 
-/** The log has lost records. Older manifests keep them until an operator has confirmed the loss. */
-function restartCopy(draft: Draft, { topicId, partition }: PartitionKey): void {
+/** Returns the end of the records that only the bucket has, or 0. */
+export const keptEndOf = ({ startOffset, localStartOffset }: LogState): number => localStartOffset > startOffset ? localStartOffset : 0;
+
+/** The log has lost records. Older manifests keep them until an operator has confirmed the loss. The copy keeps those below `keptEnd`. */
+function restartCopy(draft: Draft, { topicId, partition }: PartitionKey, keptEnd: number): void {
   const { metadata, partitions } = draft.catalog.topics.get(topicId)!;
-  const { chunks, history } = partitions[partition]!;
+  const { chunks, history, startOffset } = partitions[partition]!;
+  const kept = chunks.filter(({ baseOffset }) => baseOffset < keptEnd);
   if (chunks.length > 0) draft.noteDeletion(metadata, "lost");
-  draft.add({ type: "reset", topicId, partition, startOffset: 0, history: history + 1 });
+  draft.add({ type: "reset", topicId, partition, startOffset: Math.min(startOffset, keptEnd), history: history + 1 });
+  for (const chunk of kept) {
+    addExisting(draft, { topicId, partition }, chunk.endOffset <= keptEnd ? chunk : { ...chunk, endOffset: keptEnd, isCut: true });
+  }
 }
+
+/**
+ * An unclean leader may have records that a later leader has replaced, and that it would have truncated as a follower. They must not follow
+ * those of the later epoch. So the copy gets a gap in their place, which the log then skips.
+ */
+export function skipReplaced(draft: Draft, log: LogState): void {
+  const { chunks } = draft.catalog.copyOf(log)!;
+  const isReplaced = chunks.some(({ epochs = [] }) => epochs.some(([epoch]) => epoch > log.lastEpoch));
+  const last = chunks.at(-1)!;
+  // If the log starts after the copy, the bucket lacks records. A gap would hide that.
+  if (isReplaced && log.localStartOffset <= last.endOffset && last.endOffset < log.endOffset) {
+    addExisting(draft, log, { ...last, endOffset: log.endOffset });
+  }
+}
+
+/** Appends a chunk whose pack is in the catalog already, and may be retired. */
+export function addExisting(draft: Draft, { topicId, partition }: PartitionKey, chunk: Chunk): void {
+  const { retiredIn, ...pack } = draft.catalog.packs.get(chunk.pack)!;
+  if (retiredIn !== undefined || chunk.isCut) {
+    draft.add({ type: "pack", pack: chunk.isCut ? { wastefulSinceMs: draft.nowMs, ...pack } : pack });
+  }
+  draft.add({ type: "chunk", topicId, partition, chunk });
+}
+
+/** Returns whether the chunk can stand in for the log: it has an index, and compaction has removed nothing more since its upload. */
+export const isFinal = (chunk: Chunk, { cleanedTo }: LogState): boolean =>
+  isIndexed(chunk) && (chunk.baseOffset >= cleanedTo || chunk.cleanedTo >= cleanedTo);
 
 function moveStart(draft: Draft, { topicId, partition }: PartitionKey, startOffset: number): void {
   const { metadata, partitions } = draft.catalog.topics.get(topicId)!;
@@ -62,8 +103,12 @@ export function oldRanges(
   isDue: ((pack: string) => boolean) | null,
   rules: MergeRules,
 ): readonly OffsetRange[] {
-  const mergedFrom = firstToMerge(chunks, rules);
-  const wanted = isDue === null ? chunks.slice(mergedFrom) : chunks.filter(({ pack }, at) => at >= mergedFrom || isDue(pack));
+  const smallChunkBytes = log.tiering?.chunkBytes ?? rules.smallChunkBytes;
+  const mergedFrom = firstToMerge(chunks, { ...rules, smallChunkBytes });
+  const stranded = log.tiering && strandedChunks(chunks, smallChunkBytes);
+  const isWanted = (chunk: Chunk, at: number) =>
+    at >= mergedFrom || isDue?.(chunk.pack) || stranded !== undefined && (stranded.has(chunk) || !isFinal(chunk, log));
+  const wanted = isDue === null && stranded === undefined ? chunks.slice(mergedFrom) : chunks.filter(isWanted);
   // Compaction may have removed records because of any later one. `cleanedTo` does not show that after a crash, or on a new replica.
   if (wanted.length === 0 || Math.max(log.stableOffset, log.cleanedTo) > chunks.at(-1)!.endOffset) return [];
   const purgedTo = chunks.reduce((max, { purgeOffset }) => Math.max(max, purgeOffset), log.purgeOffset);
@@ -71,6 +116,18 @@ export function oldRanges(
   const chosen = new Set(wanted);
   const needed = chunks.filter((chunk) => chosen.has(chunk) || differsInCompaction(chunk, log));
   return joined(needed.slice(firstOfRound(needed, log, rules)).map(rangeOf));
+}
+
+/**
+ * Returns whether ranges that are uploaded again should share no pack with other partitions. Each merge or deletion in a shared pack
+ * uploads all its other chunks again, and for the history of tiered topics that would never end.
+ */
+export function needsOwnPacks({ chunks }: PartitionCopy, { tiering }: LogState, ranges: readonly OffsetRange[], nowMs: number): boolean {
+  return tiering !== undefined && ranges.some(({ from, end }) => {
+    const replaced = chunks.slice(indexAt(chunks, from), indexAt(chunks, end));
+    const isOld = Math.abs(nowMs - (replaced[0]!.firstMs ?? nowMs)) >= SETTLED_MS;
+    return isOld || sizeOf(replaced) >= tiering.chunkBytes * SETTLED_SHARE;
+  });
 }
 
 /**
@@ -92,6 +149,18 @@ function firstToMerge(chunks: readonly Chunk[], { smallChunkBytes, mergeCount }:
     if (chunks.length - at >= mergeCount && largest <= total / 4) first = at;
   }
   return first;
+}
+
+/** Finds the runs of small chunks before a large one. A tiered topic may keep them for years. */
+function strandedChunks(chunks: readonly Chunk[], smallChunkBytes: number): ReadonlySet<Chunk> {
+  const stranded = new Set<Chunk>();
+  let first = 0;
+  for (const [at, { bytes }] of chunks.entries()) {
+    if (bytes < smallChunkBytes) continue;
+    if (at - first >= STRANDED_MIN) { for (const chunk of chunks.slice(first, at)) stranded.add(chunk); }
+    first = at + 1;
+  }
+  return stranded;
 }
 
 const rangeOf = ({ baseOffset, endOffset }: Chunk): OffsetRange => ({ from: baseOffset, end: endOffset });
@@ -120,10 +189,11 @@ function keepsDeletions(chunks: readonly Chunk[]): boolean {
  * Adds as many of the uploaded chunks as keep the copy correct. Their packs must be in the catalog.
  * @param mayLoseKeys lets chunks replace others although compaction has removed a record from them, and the copy lacks the newer record
  * of that key. A log that takes several rounds to upload cannot be copied otherwise.
+ * @param keptEnd see `keptEndOf`.
  */
-export function accept(draft: Draft, result: UploadResult, mayLoseKeys: boolean): void {
+export function accept(draft: Draft, result: UploadResult, mayLoseKeys: boolean, keptEnd = 0): void {
   const { topicId, partition } = result;
-  if (result.continuesCopy === false) return restartCopy(draft, result);
+  if (result.continuesCopy === false) return restartCopy(draft, result, keptEnd);
   moveStart(draft, result, result.startOffset);
   const copy = draft.catalog.copyOf(result)!;
   const uploaded = result.chunks.filter(({ chunk }) => chunk.endOffset > copy.startOffset);

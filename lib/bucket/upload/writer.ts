@@ -1,16 +1,21 @@
 /** Keeps the bucket up to date while this node is the controller. It is the only writer of manifests, and the only one that deletes objects. */
+import { invariant } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
 import { refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { type Catalog, Draft } from "../catalog/catalog.ts";
+import type { Pack } from "../catalog/types.ts";
 import { type Context, isController, log, STEP_MS, undoMs } from "../context.ts";
 import { problemOf, StepFailed } from "../errors.ts";
 import { Loop } from "../loop.ts";
 import type { Report } from "../messages.ts";
 import type { Damage } from "../objects/inspect.ts";
-import { loadCatalog, type Loaded } from "../objects/load.ts";
+import { loadCatalog, type Loaded, reloadCatalog } from "../objects/load.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
 import { takeOver } from "../restore/takeover.ts";
+import type { PartitionSource } from "../restore/source.ts";
+import { Tiers } from "../tiering/tiers.ts";
+import { adopt } from "../tiering/adoption.ts";
 import { Round, RoundMemory } from "./round.ts";
 import { findUnused } from "./sweep.ts";
 
@@ -24,6 +29,9 @@ const SWEEP_PACKS = 10_000;
 /** The first pause after a round that has left something out. It doubles up to the interval. */
 const RETRY_MS = 1_000;
 
+/** A confirmation outlasts a few failed rounds, but must not apply to a later loss. */
+const GIVE_UP_ROUNDS = 5;
+
 export const newOwnerId = ({ services: { io } }: Context): Uuid => uuidFromBytes(io.random("bucket").bytes(16));
 
 /** The state of one term as the controller. */
@@ -33,6 +41,8 @@ interface Session {
   readonly memory: RoundMemory;
   /** Monotonic time. */
   sweepsAt: number;
+  /** The name of the last pack that an unfinished sweep has seen, or null. */
+  sweptTo: string | null;
   /** Why the last sweep has failed, or null. */
   sweepProblem: string | null;
 }
@@ -53,17 +63,49 @@ export class Writer {
   #hasDamagedManifests = false;
   /** The topics whose loss an operator has confirmed, each with the manifest before that loss. */
   readonly #confirmed = new Map<Uuid, number>();
+  readonly #tiers: Tiers;
+  #loaded: Loaded | null = null;
+  /** The tiered topics of which the latest round has missed records. */
+  #lacking: ReadonlySet<Uuid> = new Set();
+  /** The topics whose lost records an operator has given up, each with the number of rounds for which that still applies. */
+  readonly #givenUp = new Map<Uuid, number>();
+  /** The restored topics that get their chunks with the next manifest. */
+  readonly #adoptions = new Map<Uuid, readonly PartitionSource[]>();
+  #writtenTopics: ReadonlySet<Uuid> = new Set();
 
   constructor(context: Context, onReport: (report: Report) => void) {
     this.#context = context;
     this.#onReport = onReport;
     this.#id = newOwnerId(context);
+    this.#tiers = new Tiers(context, (pack) => this.repair({ packs: [pack], hasManifests: false }));
     this.loop = new Loop(context.services.io, () => this.#step());
   }
 
   /** Null while it is not loaded. During a round, it has changes after the manifest `lastNumber`. */
   get manifests(): Pick<ManifestLog, "catalog" | "lastNumber"> | null {
     return this.#session?.manifests ?? null;
+  }
+
+  /** The catalog for readers. It outlasts a failure, and may then have chunks that no manifest has. Their packs stay until it is replaced. */
+  get catalog(): Catalog | null {
+    return isController(this.#context) ? this.#loaded?.catalog ?? null : null;
+  }
+
+  get lacking(): ReadonlySet<Uuid> {
+    return this.#lacking;
+  }
+
+  /** Lets the next rounds leave gaps for the records of a tiered topic that neither the disks nor the bucket have. */
+  giveUp(topicId: Uuid): void {
+    this.#givenUp.set(topicId, GIVE_UP_ROUNDS);
+  }
+
+  /** Gives a restored topic the chunks of another one, without a download. Returns whether a manifest has them. */
+  adopt(topicId: Uuid, sources: readonly PartitionSource[]): boolean {
+    if (this.#writtenTopics.has(topicId)) return true;
+    if (!this.#adoptions.has(topicId)) void this.loop.wake();
+    this.#adoptions.set(topicId, sources);
+    return false;
   }
 
   /** Uploads damaged objects again, beginning with the next round. */
@@ -89,7 +131,8 @@ export class Writer {
     const { bucket } = controller.image;
     const mayWrite = isController(this.#context) && !bucket?.isRestoring && !(bucket?.isReadOnly && bucket.url === store.url);
     if (!mayWrite || this.#session?.term !== controller.quorum().term) this.#session = null;
-    if (!mayWrite) return Infinity;
+    if (!isController(this.#context)) this.#loaded = null;
+    if (!mayWrite) return isController(this.#context) && !bucket?.isRestoring && this.#tiers.areInUse ? await this.#follow() : Infinity;
     const startedAt = io.clock.mono();
     let outcome: { readonly problem: string | null; readonly hasBacklog: boolean } = { problem: this.#fencedProblem, hasBacklog: false };
     try {
@@ -99,6 +142,7 @@ export class Writer {
       outcome = { problem: problemOf(io, error), hasBacklog: false };
     }
     if (this.#context.isClosed) return Infinity;
+    if (this.#session === null && this.#tiers.areInUse) await this.#follow();
     this.#report(outcome.problem ?? this.#session?.sweepProblem ?? null);
     this.#failures = outcome.problem === null ? 0 : this.#failures + 1;
     if (outcome.hasBacklog) return 0;
@@ -106,12 +150,27 @@ export class Writer {
     return this.#failures === 0 ? regularMs : Math.min(regularMs, RETRY_MS * 2 ** (this.#failures - 1));
   }
 
+  /** Serves the tiered topics while this cluster does not write to the bucket. Returns the time until the next attempt. */
+  async #follow(): Promise<number> {
+    const { services: { io, controller }, store } = this.#context;
+    const hasOtherWriter = controller.image.bucket?.isReadOnly || this.#fencedProblem !== null;
+    try {
+      if (hasOtherWriter) this.#loaded = await reloadCatalog(store, this.#loaded);
+      const isComplete = hasOtherWriter && this.#loaded?.damaged === null && this.#loaded.lastNumber > 0;
+      if (await this.#tiers.withoutRound(isComplete ? this.#loaded!.catalog : null) === null) return this.#intervalMs;
+    } catch (error) {
+      const problem = problemOf(io, error);
+      if (hasOtherWriter && !this.#context.isClosed) log("warn", "Cannot read the latest state of the tiered topics", { problem });
+    }
+    return Math.min(this.#intervalMs, STEP_MS);
+  }
+
   async #open(): Promise<Session> {
     const { services: { io, controller }, store } = this.#context;
     const { term } = controller.quorum();
     const tooOld = refusalBelowLevel(controller.image, VERSION_LEVELS.bucket, "use the bucket");
     if (tooOld !== null) throw new StepFailed(tooOld.message);
-    const loaded = await loadCatalog(store);
+    const loaded = this.#loaded = await loadCatalog(store);
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
     const expected = controller.image.bucket;
     const isKnown = expected?.url === store.url;
@@ -136,7 +195,7 @@ export class Writer {
     if (lacksTakeover) takeOver(new Draft(loaded.catalog, io.clock.wall()));
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
     const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId, writer: { term, id: this.#id } });
-    return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweepProblem: null };
+    return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweptTo: null, sweepProblem: null };
   }
 
   /**
@@ -162,7 +221,9 @@ export class Writer {
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
     const draft = new Draft(catalog, io.clock.wall());
     const [damaged, confirmed] = [[...this.#damagedPacks], [...this.#confirmed]];
+    const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
     markDamaged(draft, damaged);
+    for (const [topicId, sources] of this.#adoptions) adopt(draft, controller.image.topicById(topicId), sources);
     for (const { kind, metadata: { topicId }, manifestNumber } of catalog.deletions) {
       if (kind === "lost" && this.#confirmed.get(topicId) === manifestNumber) draft.add({ type: "lossConfirmed", topicId });
     }
@@ -171,17 +232,30 @@ export class Writer {
       startedAt,
       intervalMs: this.#intervalMs,
       cleanupDelayMs: this.#cleanupDelayMs,
+      mayLackChunks: !manifests.isContinuous,
+      givenUp,
+      lacking,
     };
     const round = new Round(this.#context, draft, session.memory, options);
-    const completeAt = await round.run();
+    const completeAt = await round.run().finally(() => this.#lacking = lacking);
     if (this.#expire(draft)) session.sweepsAt = startedAt;
     if (this.#context.isClosed) throw new StepFailed("The node has stopped");
     await manifests.write(draft);
     this.#completeAt = completeAt ?? this.#completeAt;
     for (const name of damaged) this.#damagedPacks.delete(name);
     for (const [topicId] of confirmed) this.#confirmed.delete(topicId);
+    for (const topicId of round.hasBacklog ? [] : givenUp) {
+      const left = round.problem === null ? 0 : this.#givenUp.get(topicId)! - 1;
+      if (left === 0) this.#givenUp.delete(topicId);
+      else this.#givenUp.set(topicId, left);
+    }
+    this.#writtenTopics = new Set(catalog.topics.keys());
+    this.#adoptions.clear();
+    invariant(catalog.header?.number === manifests.lastNumber, "only a catalog that is in the bucket lets records leave the disks");
+    const tierProblem = await this.#tiers.afterRound(catalog, round.tiered, (log) => round.isCompared(log));
+    round.problem = tierProblem ?? round.problem;
 
-    if (io.clock.mono() >= session.sweepsAt) await this.#sweep(session);
+    if (session.sweptTo !== null || io.clock.mono() >= session.sweepsAt) await this.#sweep(session);
     if (this.#isSnapshotDue(catalog)) {
       this.#hasDamagedManifests = false;
       await manifests.writeSnapshot();
@@ -213,13 +287,14 @@ export class Writer {
   async #sweep(session: Session): Promise<void> {
     const { services: { io }, store, limits } = this.#context;
     try {
-      const swept = await findUnused(store, session.manifests);
+      const swept = await findUnused(store, session.manifests, session.sweptTo ?? "", limits.sweptPacksMax);
       if (swept === null) throw new StepFailed("Another node or cluster has written to the bucket");
       this.repair(swept);
       await store.delete(swept.unused);
       const pauseMs = Math.min(this.#cleanupDelayMs, limits.sweepMs * Math.max(1, session.manifests.catalog.packs.size / SWEEP_PACKS));
-      Object.assign(session, { sweepsAt: io.clock.mono() + pauseMs, sweepProblem: null });
-      session.memory.comparedIn.clear(); // Forgets deleted topics.
+      if (session.sweptTo === null) session.sweepsAt = io.clock.mono() + pauseMs;
+      Object.assign(session, { sweptTo: swept.lastName, sweepProblem: null });
+      if (swept.lastName === null) session.memory.comparedIn.clear(); // Forgets deleted topics.
     } catch (error) {
       if (error instanceof StepFailed) throw error;
       session.sweepProblem = `Expired objects are not deleted: ${problemOf(io, error)}`;
@@ -227,15 +302,19 @@ export class Writer {
   }
 
   #report(problem: string | null): void {
-    const catalog = this.#session?.manifests.catalog;
-    const isLeft = (name: string) => catalog!.packs.get(name)!.isDamaged && catalog!.packs.get(name)!.retiredIn === undefined;
+    const catalog = this.#session?.manifests.catalog ?? (this.#lacking.size > 0 ? this.#loaded?.catalog : undefined);
+    const isLeft = ({ isDamaged, retiredIn }: Pack) => isDamaged && retiredIn === undefined;
     this.#onReport({
       isFenced: this.#fencedProblem !== null,
       ageMs: this.#completeAt === null ? null : this.#context.services.io.clock.mono() - this.#completeAt,
       problem,
       counts: catalog === undefined ? null : {
-        damagedObjectCount: [...catalog.packs.keys()].filter(isLeft).length,
-        lostTopicCount: catalog.deletions.filter(({ kind }) => kind === "lost").length,
+        lackingTopicCount: this.#lacking.size,
+        damagedObjectCount: [...catalog.packs.values()].filter(isLeft).length,
+        lostTopicCount: new Set([
+          ...this.#lacking,
+          ...catalog.deletions.flatMap(({ kind, metadata }) => kind === "lost" ? [metadata.topicId] : []),
+        ]).size,
       },
     });
   }

@@ -1,5 +1,5 @@
 /**
- * One run of the tier `bucket`:
+ * One run of the tier `bucket` or `tiering`:
  * 1. A cluster works while it and the store have faults.
  * 2. In half of the runs the faults end, and the bucket must become complete, clean and idle.
  * 3. The cluster is destroyed, or keeps running and must be fenced. A new cluster restores the bucket, and is compared with the old one.
@@ -18,13 +18,18 @@ import type { Fault, Plan, RunResult } from "../plan.ts";
 import type { Draws } from "../random.ts";
 import { type Client, runClient } from "../workloads/client.ts";
 import { workloadOf } from "../workloads/mod.ts";
+import { createTopic } from "../workloads/set_up.ts";
 import { stackOf, Violation, World } from "../world.ts";
-import { administer, Batch, createTopics, elect, electIfLeaderless, EVENTS, optionsOf, produce, transact, work } from "./applications.ts";
+import { administer, Batch, createTopics, elect, electAll, electIfLeaderless, optionsOf, produce, transact, work } from "./applications.ts";
 import { type Content, differenceOf, readContent } from "./content.ts";
+import { readAllHistory, readHistory } from "./historian.ts";
 import { leftoverOf, orphansOf, unprotectedLossOf } from "./leftovers.ts";
 import { appliesTo, type Shared, Site } from "./site.ts";
 import { isChange, SimStore } from "./store.ts";
-import { ask, checkUndo, makeMistakes, type Undo } from "./undo.ts";
+import { TierChecks } from "./tier_checks.ts";
+import { switchTiering } from "./tiered_topics.ts";
+import { AGING, EVENTS } from "./topics.ts";
+import { ask, checkUndo, confirmLosses, makeMistakes, type Undo } from "./undo.ts";
 
 /** An undo time that does not end within a run. */
 export const LONG_UNDO_MS = 86_400_000;
@@ -48,6 +53,7 @@ export class BucketRun {
   readonly #counts: Record<string, number> = {};
   /** The restores of single topics on the current site that are not checked yet. */
   #undos = new Set<Undo>();
+  #tierChecks: TierChecks | null = null;
   #recordCount = 0;
   #clientCount = 0;
 
@@ -87,6 +93,9 @@ export class BucketRun {
   get #hasDamage(): boolean {
     return this.#is("damages") || this.#is("salvages");
   }
+  get #hasTiers(): boolean {
+    return this.#plan.tier === "tiering";
+  }
   get #lagMs(): number {
     return this.#plan.knobs["bucket.lag.ms"]!;
   }
@@ -100,6 +109,7 @@ export class BucketRun {
       this.#store.heal();
       this.#until("The first copy", () => first.claim > 0);
     }
+    if (this.#is("rescues")) return this.#rescue(first);
     let last = this.#is("salvages")
       ? this.#salvage(first)
       : this.#replace(first, this.#is("isQuiet"), this.#is("keepsOld"), this.#knob("restoredNodes"));
@@ -133,6 +143,7 @@ export class BucketRun {
     const start = (name: string, count: number, body: (client: Client, index: number) => Promise<unknown>) => {
       for (let index = 0; index < count; index++) this.#background(this.#client(site, name, (client) => body(client, index)));
     };
+    if (this.#hasTiers) this.#checkTiers(site);
     site.inject(faults);
     this.#disturbStore(site, forMs);
     for (let count = this.#is("salvages") ? 0 : this.#draws.below(1 + this.#knob("damages")); count > 0; count--) {
@@ -145,10 +156,17 @@ export class BucketRun {
       start("worker", this.#knob("workers"), work);
       start("administrator", 1, (client) => administer(client, site));
       start("operator", this.#hasDamage ? 0 : this.#knob("operators"), (client) => makeMistakes(client, site, undos));
+      start("switcher", this.#hasTiers ? 1 : 0, switchTiering);
+      start("historian", this.#knob("historians"), (client) => readHistory(client, site));
       start("elector", Math.min(1, this.#knob("fragileReplicas")), (client) => elect(client, site));
     });
     for (const plan of others) this.#background(workloadOf(plan.kind).run(site.contextFor(plan)));
     this.#pass(forMs);
+  }
+
+  #checkTiers(site: Site): void {
+    const conditions = { hasExactClocks: this.#is("hasExactClocks"), hasDamage: this.#is("damages") };
+    this.#tierChecks = new TierChecks(this.#world, site, this.#store, conditions);
   }
 
   #disturbStore(site: Site, forMs: number): void {
@@ -170,6 +188,7 @@ export class BucketRun {
   /** Ends a site, and returns the checked site that has restored it. */
   #replace(old: Site, isQuiet: boolean, keepsOld: boolean, nodes: number): Site {
     const source = isQuiet ? this.#calmDown(old) : null;
+    this.#tierChecks?.stop();
     if (!keepsOld) old.destroy();
     if (this.#is("hasDrill") && (isQuiet || !keepsOld)) {
       const requestCount = this.#store.requests.length;
@@ -193,8 +212,32 @@ export class BucketRun {
     return site;
   }
 
+  /** Destroys all nodes but one, which has been down for a while. The rescued cluster must have all tiered records. */
+  #rescue(site: Site): void {
+    const survivor = 1 + this.#draws.below(site.plan.nodes);
+    site.heal();
+    this.#store.heal();
+    this.#until("The end of the faults", () => site.nodes.areServing);
+    const behindMs = this.#draws.between(0, SECOND_WORK_MS + 2 * this.#lagMs);
+    const { controller } = site.nodes.running[survivor - 1]!;
+    site.inject([{ kind: "kill", node: survivor, at: 0, forMs: 2 * behindMs }]);
+    this.#pass(behindMs);
+    site.stopClients();
+    this.#tierChecks!.stop();
+    this.#await("The rescue", site.rescue(survivor, [...controller.image.topics.values()]));
+    this.#until("The start after the rescue", () => site.nodes.areServing);
+    this.#checkTiers(site);
+    if (site.revived.size > 0) this.#background(this.#client(site, "operator", (client) => confirmLosses(client, site)));
+    this.#run(site, "Electing leaders", (client) => electAll(client, site));
+    this.#write(site);
+    this.#pass(3 * this.#lagMs);
+    this.#run(site, "Reading the history", (client) => readAllHistory(client, site));
+    this.#shared.count("rescued");
+  }
+
   /** Destroys a site and some packs, and returns the site that has restored the rest. */
   #salvage(old: Site): Site {
+    this.#tierChecks?.stop();
     old.destroy();
     for (let count = 0; count < 3; count++) this.#damage(["packs/"]);
     this.#shared.count("salvaged");
@@ -220,8 +263,10 @@ export class BucketRun {
     this.#until("The restore", () => site.nodes.haveJoined && site.nodes.areServing);
     // Retention gets its chance.
     this.#pass(site.plan.knobs["log.retention.check.interval.ms"] ?? 0);
+    const isSalvage = BUCKET_MODES[site.plan.knobs[BUCKET_MODE]!] === "salvage";
+    if (isSalvage && this.#hasTiers) this.#background(this.#client(site, "operator", (client) => confirmLosses(client, site)));
     const content = this.#read(site);
-    const problem = BUCKET_MODES[site.plan.knobs[BUCKET_MODE]!] === "salvage"
+    const problem = isSalvage
       ? old.ledger.problemOfSalvage(content)
       : old.ledger.problemOf(content, old.claim) ?? (source && differenceOf(source, content));
     if (problem !== null) throw new Violation(`restore: ${problem}`);
@@ -238,6 +283,8 @@ export class BucketRun {
     site.stopClients();
     site.heal();
     this.#store.heal();
+    // The bucket has the only copy of tiered records. A salvage has given up the damaged ones.
+    if (this.#hasTiers && !this.#is("salvages")) this.#store.mend();
     if (this.#is("probesOutage")) {
       this.#readCopied(site);
       this.#store.interrupt(this.#draws.pick(["silent", "denied"] as const), Infinity);
@@ -247,18 +294,27 @@ export class BucketRun {
     this.#store.heal();
     for (const undo of this.#undos) this.#run(site, `Restoring ${undo.as}`, (client) => checkUndo(client, site, undo, this.#undos));
     if (this.#hasDamage) this.#damageAndRepair(site);
+    if (this.#hasTiers && this.#is("hasExactClocks")) this.#awaitRetention(site);
     let content = this.#readCopied(site);
     const undoMs = this.#plan.knobs["bucket.undo.ms"]!;
     if (undoMs < LONG_UNDO_MS && this.#is("hasExactClocks")) content = this.#checkExpiry(site, content, undoMs);
     if (!this.#is("fragileReplicas") && this.#status(site).health.lostTopicCount > 0) throw new Violation("lost records: a false alarm");
-    if (undoMs === LONG_UNDO_MS) this.#awaitIdleness();
+    if (undoMs === LONG_UNDO_MS) this.#awaitIdleness(site);
     return content;
   }
 
-  #awaitIdleness(): void {
-    let [count, since] = [-1, 0];
+  #awaitRetention(site: Site): void {
+    const logs = () => site.nodes.running.flatMap(({ services }) => services.partitions.byName(AGING, 0) ?? []);
+    if (site.image.topics.get(AGING)?.restore?.isUnconfirmed) return;
+    this.#until("Retention", () => logs().every(({ logStartOffset, highWatermark }) => logStartOffset === highWatermark));
+  }
+
+  #awaitIdleness({ nodes: { machines } }: Site): void {
+    // A fenced cluster with tiered topics keeps reading the manifests.
+    const latest = () => this.#store.requests.findLastIndex(({ machine }) => machines.some((one) => one === machine));
+    let [seen, since] = [-1, 0];
     this.#until("Becoming idle", () => {
-      if (count !== this.#store.requests.length) [count, since] = [this.#store.requests.length, this.#world.now];
+      if (seen !== latest()) [seen, since] = [latest(), this.#world.now];
       return this.#world.now > since + 3 * this.#lagMs;
     }, () => JSON.stringify(this.#store.requests.slice(-5).map(({ op, key }) => `${op} ${key}`)));
   }
@@ -287,7 +343,8 @@ export class BucketRun {
 
   #damageAndRepair(site: Site): void {
     this.#readCopied(site);
-    for (let count = this.#draws.below(1 + this.#knob("damages")); count > 0; count--) this.#damage(["packs/", "manifests/"]);
+    const countMax = this.#hasTiers ? 0 : this.#knob("damages");
+    for (let count = this.#draws.below(1 + countMax); count > 0; count--) this.#damage(["packs/", "manifests/"]);
     if (this.#draws.chance(0.3)) this.#until("A restart", site.nodes.restart(["stop", "kill"]));
     this.#readCopied(site);
     this.#call(site, "verify", (bucket, deadline) => bucket.verify(deadline));
@@ -345,7 +402,8 @@ export class BucketRun {
   #write(site: Site): void {
     let reason = "";
     this.#run(site, "Writing a record", async (client) => {
-      await createTopics(client, site);
+      // A drill refuses new tiered topics.
+      await (this.#hasTiers ? createTopic(client, EVENTS, 1) : createTopics(client, site));
       for (;; await client.sleep(POLL_MS)) {
         await using producer = openProducer(client.io, { ...optionsOf(client), deliveryTimeoutMs: 5_000 });
         const batch = new Batch(client, site, { topic: EVENTS, partition: 0 }, "idempotent");

@@ -2,7 +2,7 @@
 import type { Bucket } from "../../bucket/mod.ts";
 import type { RunningNode } from "../../node/mod.ts";
 import type { Partition } from "../../replication/mod.ts";
-import type { MetadataImage } from "../../state/mod.ts";
+import { isTiered, type MetadataImage, type TopicImage } from "../../state/mod.ts";
 import { networkOptionsOf } from "../broker/knobs.ts";
 import { clientName, nodeName, PORT } from "../broker/names.ts";
 import { Nodes } from "../broker/nodes.ts";
@@ -14,8 +14,8 @@ import { Network } from "../net/network.ts";
 import type { DiskFault, Fault, Plan, ProcessFault, WorkloadPlan } from "../plan.ts";
 import type { WorkloadContext } from "../workloads/types.ts";
 import type { World } from "../world.ts";
-import { factsOf, keyOf } from "./content.ts";
-import { Ledger } from "./ledger.ts";
+import { factsOf, factsOfTopic, keyOf } from "./content.ts";
+import { Ledger, raise } from "./ledger.ts";
 
 /** Interval at which the site notes the claims and log starts of its nodes. */
 const SAMPLE_MS = 50;
@@ -33,6 +33,8 @@ export function appliesTo(fault: Fault, nodes: number): boolean {
   return nodes > 1 || "node" in fault && fault.node === 1 && fault.kind !== "newDisk" && fault.kind !== "damage";
 }
 
+const idsOf = (topics: readonly TopicImage[]) => new Set(topics.map(({ topicId }) => topicId));
+
 export class Site {
   readonly plan: Plan;
   readonly nodes: Nodes;
@@ -40,11 +42,17 @@ export class Site {
   readonly checks: ClusterChecks;
   /** The claim when the first fault began that may take records from the fragile topic. */
   claimAtLoss: number | null = null;
+  /** The topics in the newest metadata, even while no node runs. */
+  topics: readonly TopicImage[] = [];
+  isRescued = false;
+  /** The ids of the deleted topics that the rescue has brought back. The bucket lacks their records. */
+  revived: ReadonlySet<string> = new Set();
   readonly #shared: Shared;
   readonly #world: World;
   readonly #network: Network;
   readonly #controllerClaims = new Map<RunningNode, number>();
   readonly #partitions = new Set<Partition>();
+  #tieredKeys: ReadonlySet<string> = new Set();
   #clients: Machine[] = [];
   #clientCount = 0;
   #claim = 0;
@@ -65,7 +73,7 @@ export class Site {
 
   /** The latest time up to which a node has reported the bucket as complete. */
   get claim(): number {
-    this.#sample();
+    this.sample();
     return this.#claim;
   }
   /** The newest metadata of a running node. */
@@ -80,6 +88,11 @@ export class Site {
   idOf(topic: string): string | undefined {
     const ids = new Set(this.nodes.running.map(({ controller }) => controller.image.topics.get(topic)?.topicId));
     return ids.size === 1 ? [...ids][0] : undefined;
+  }
+
+  highestStart(key: string): number {
+    this.sample();
+    return this.ledger.highestStarts.get(key) ?? 0;
   }
 
   /** Schedules faults, whose times count from now. */
@@ -101,10 +114,23 @@ export class Site {
 
   /** Takes the power from all machines for ever. */
   destroy(): void {
-    this.#sample();
+    this.sample();
     this.#round++;
     this.stopClients();
     this.nodes.destroy();
+  }
+
+  /** @param known the topics in the metadata of the survivor. The rescue gives up later changes, such as the beginning of tiering. */
+  rescue(survivor: number, known: readonly TopicImage[]): Promise<void> {
+    this.sample();
+    this.#round++;
+    this.isRescued = true;
+    this.revived = idsOf(known).difference(idsOf(this.topics));
+    this.#noteTopics(known);
+    this.#partitions.clear();
+    this.ledger.highestLocalStarts.clear();
+    for (const [key, start] of this.ledger.highestStarts) this.ledger.allowStart(key, start);
+    return this.nodes.rescue(survivor);
   }
 
   contextFor(plan: WorkloadPlan): WorkloadContext {
@@ -139,20 +165,38 @@ export class Site {
       for (const partition of node.services.partitions.all()) this.#partitions.add(partition);
       if (image.index <= this.#metadataIndex) return;
       this.#metadataIndex = image.index;
+      this.#noteTopics([...image.topics.values()]);
+      // The bucket has a tiered topic as soon as its undo begins.
+      const filling = this.topics.filter(({ restore, configs }) => restore?.source && configs.has("remote.storage.enable"));
+      for (const [subject, value] of filling.flatMap(factsOfTopic)) this.ledger.allow(subject, value, this.#world.now);
       this.ledger.noteMetadata(factsOf(image), this.#world.now);
     };
     note(node.controller.image);
     node.controller.onApplied((_, image) => note(image));
   }
 
+  #noteTopics(topics: readonly TopicImage[]): void {
+    const { ledger } = this;
+    this.topics = topics;
+    const tiered = this.#tieredKeys = new Set<string>();
+    for (const { topicId, tiers = [] } of topics) {
+      for (const [partition, tier] of tiers) {
+        raise(ledger.highestStarts, keyOf({ topicId, partition }), tier.startOffset);
+        if (isTiered(tier)) tiered.add(keyOf({ topicId, partition }));
+      }
+    }
+    for (const record of ledger.tiered) if (!tiered.has(record.place!.key)) ledger.tiered.delete(record);
+  }
+
   #sampleRegularly(): void {
     this.#world.after(SAMPLE_MS, "site.sample", null, () => {
-      this.#sample();
+      this.sample();
       if (this.nodes.machines.length > 0) this.#sampleRegularly();
     });
   }
 
-  #sample(): void {
+  /** Notes the claims and the log starts of the nodes. */
+  sample(): void {
     for (const node of this.nodes.running) {
       for (const partition of node.services.partitions.all()) this.#partitions.add(partition);
       // Only the progress of a controller counts. Other nodes count from their start, or from the arrival of a report that may be late.
@@ -163,7 +207,13 @@ export class Site {
       if (counts && claim > before + 1) this.#claim = Math.max(this.#claim, claim);
     }
     // The partitions of processes that have ended still show their last state.
-    const { highestStarts } = this.ledger;
-    for (const one of this.#partitions) highestStarts.set(keyOf(one), Math.max(highestStarts.get(keyOf(one)) ?? 0, one.logStartOffset));
+    for (const one of this.#partitions) {
+      // The log of a restored topic skips the tiered records before it learns its start.
+      if (one.settings.isFilling) continue;
+      // A follower may copy the local start of its leader before it learns of the tiering. It sends earlier fetches to the leader.
+      const isOutdated = !one.isLeader && one.uploadedEnd < 0 && this.#tieredKeys.has(keyOf(one));
+      if (!isOutdated) raise(this.ledger.highestStarts, keyOf(one), one.logStartOffset);
+      raise(this.ledger.highestLocalStarts, keyOf(one), one.localStartOffset);
+    }
   }
 }

@@ -11,6 +11,7 @@ import { createTopic } from "../workloads/set_up.ts";
 import { Batch, deleteRecords, optionsOf } from "./applications.ts";
 import { keyOf, readTopics } from "./content.ts";
 import type { Site } from "./site.ts";
+import { tierSettings } from "./tiered_topics.ts";
 
 const CALL_MS = 3_000;
 const POLL_MS = 100;
@@ -38,6 +39,14 @@ export function ask<T>(client: Client, site: Site, call: (bucket: Bucket, deadli
   });
 }
 
+/** Gives up the tiered records in damaged packs, so that their readers continue. */
+export async function confirmLosses(client: Client, site: Site): Promise<never> {
+  for (;; await client.sleep(CALL_MS)) {
+    const tiered = site.topics.filter(({ tiers }) => tiers !== undefined);
+    await Promise.all(tiered.map(({ name }) => ask(client, site, (bucket, deadline) => bucket.confirm(name, deadline))));
+  }
+}
+
 /** @param undos gets the restores that `checkUndo` has not checked yet. */
 export async function makeMistakes(client: Client, site: Site, undos: Set<Undo>): Promise<never> {
   const { io, context, draws } = client;
@@ -55,7 +64,7 @@ export async function makeMistakes(client: Client, site: Site, undos: Set<Undo>)
 async function makeMistake(client: Client, site: Site, admin: AdminApi, names: { topic: string; as: string }, undos: Set<Undo>) {
   const { io, context, draws, world } = client;
   const { topic, as } = names;
-  await createTopic(client, topic, 2, { "retention.ms": "-1" });
+  await createTopic(client, topic, 2, { "retention.ms": "-1", ...tierSettings(client, topic, true) });
   await using producer = openProducer(io, { ...optionsOf(client), deliveryTimeoutMs: 5_000 });
   for (let count = 1 + draws.below(6); count > 0; count--) {
     const batch = new Batch(client, site, { topic, partition: draws.below(2) }, "idempotent");

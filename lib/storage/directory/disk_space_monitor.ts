@@ -22,6 +22,11 @@ function defaultMinFreeBytes(totalBytes: number): number {
   return Math.min(1024 * MIB, Math.max(totalBytes / 20, Math.min(64 * MIB, totalBytes / 4)));
 }
 
+/** Returns the usable space below which tiered logs give up uploaded records: a tenth of the disk, or up to a third of a small one. */
+const lowBytesOf = (totalBytes: number): number => Math.max(totalBytes / 10, Math.min(1024 * MIB, totalBytes / 3));
+
+export type SpaceListener = (space: { readonly usableBytes: number; readonly lowBytes: number }) => void;
+
 type Settings = Pick<StorageSettings, "minFreeBytes" | "spaceCheckMs">;
 
 export class DiskSpaceMonitor {
@@ -29,23 +34,32 @@ export class DiskSpaceMonitor {
   readonly #directory: string;
   readonly #settings: Settings;
   readonly #changed: () => void;
+  readonly #checked: SpaceListener;
   #full = false;
   /** Bytes written since the last check. */
   #uncheckedBytes = 0;
   #stepBytes = STEP_BYTES_MAX;
+  /** The free space above half of the minimum, at the last check. */
+  #spareBytes = 0;
   #checking = false;
   #timer: Timer | null = null;
   #stopped = false;
 
-  constructor(io: Io, directory: string, settings: Settings, changed: () => void) {
+  constructor(io: Io, directory: string, settings: Settings, changed: () => void, checked: SpaceListener) {
     this.#io = io;
     this.#directory = directory;
     this.#settings = settings;
     this.#changed = changed;
+    this.#checked = checked;
   }
 
   get isFull(): boolean {
     return this.#full;
+  }
+
+  /** Returns whether the disk is full, and these further bytes would leave less than half of the minimum free. */
+  isExhaustedBy(bytes: number): boolean {
+    return this.#full && this.#uncheckedBytes + bytes > this.#spareBytes;
   }
 
   wrote(bytes: number): void {
@@ -55,6 +69,7 @@ export class DiskSpaceMonitor {
 
   /** Marks the disk as full and schedules a check of the free space. Call this when a write fails with ENOSPC. */
   ranOut(): void {
+    this.#spareBytes = 0;
     if (!this.#full) {
       this.#full = true;
       this.#cancelTimer();
@@ -70,9 +85,11 @@ export class DiskSpaceMonitor {
     try {
       const { freeBytes, totalBytes } = await this.#io.disk.space(this.#directory, this.#io.deadlines.in("storage.space", SPACE_MS));
       const usableBytes = freeBytes - (this.#settings.minFreeBytes ?? defaultMinFreeBytes(totalBytes));
+      this.#spareBytes = (freeBytes + usableBytes) / 2;
       // Records may take twice their size: once in the WAL, and once in a segment.
       this.#stepBytes = Math.max(STEP_BYTES_MIN, Math.min(STEP_BYTES_MAX, usableBytes / 2));
       this.#set(usableBytes < 0);
+      this.#checked({ usableBytes, lowBytes: lowBytesOf(totalBytes) });
     } catch {
       // The free space could not be read, so keep the current state until the next check.
       this.#io.coveragePoint("storage.space.unknown");

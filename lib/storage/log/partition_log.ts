@@ -64,7 +64,7 @@ export interface LogDependencies extends StoreDependencies {
   /** Runs the segment syncs of all logs one after the other. */
   readonly syncs: SegmentSyncs;
   /** Checks whether an append is possible now. @throws {Overloaded} @throws {DiskFull} @throws {Closed} @throws {StorageFailed} */
-  admit(byteLength: number, internal: boolean): void;
+  admit(byteLength: number, internal: boolean, isTieredCopy?: boolean): void;
   /** Adds appended batches to the current group commit. */
   commit(log: StoredLog, baseOffset: number, end: number, bytes: Uint8Array): void;
   /**
@@ -102,6 +102,7 @@ export class StoredLog implements PartitionLog, Participant {
   /** Sequence number of the last WAL frame included in the restored state, or -1. Recovery replays only later frames for this log. */
   recoveredTo = -1;
   compactingTo = 0;
+  readonly tier = { startOffset: 0, uploadedEnd: 0 };
   groupCommit: GroupCommit | null = null;
   groupCommitSlot = 0;
   readonly #dependencies: LogDependencies;
@@ -231,6 +232,16 @@ export class StoredLog implements PartitionLog, Participant {
     return this.#state.tail.hasDurable;
   }
 
+  bytesFrom(offset: number): number {
+    const { segments, end: logEnd } = this.#state;
+    let bytes = 0;
+    for (let at = segments.length - 1, end = logEnd; at >= 0 && end > offset; end = segments[at--]!.base) {
+      const { base, size } = segments[at]!;
+      bytes += base >= offset ? size : Math.round(size * (end - offset) / (end - base));
+    }
+    return bytes;
+  }
+
   checkSequence(batch: Uint8Array, isNewEpoch?: boolean): SequenceCheck {
     return this.#state.producers.check(readBatchHeader(batch), isNewEpoch);
   }
@@ -275,7 +286,7 @@ export class StoredLog implements PartitionLog, Participant {
 
   appendCopy(bytes: Uint8Array, bufferRef: BufferRef, nowWallMs: number): void {
     this.#state.phase.checkAppend();
-    this.#dependencies.admit(bytes.length, true);
+    this.#dependencies.admit(bytes.length, true, this.settings.localRetention !== undefined);
     this.#isFollowing = true;
     const logEnd = this.#state.end;
     const buffered = this.#buffer(bytes, bufferRef);

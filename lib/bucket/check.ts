@@ -72,7 +72,7 @@ async function checkNewBucket(context: Context): Promise<void> {
   if (tooOld !== null) throw new BucketUnusable(tooOld.message);
   const isReadOnly = settings.bucketRestoreCopy;
   if (!isReadOnly && image.topics.size === 0) await store.probe();
-  const next = { url, ownerId: newOwnerId(context), isReadOnly, isRestoring: true, restoredManifest: 0 };
+  const next = { url, ownerId: newOwnerId(context), isReadOnly, isRestoring: true, restoredManifest: 0, neededManifest: 0 };
   await controller.changeBucket({ kind: "changeBucket", expected, next }, io.deadlines.in("bucket.metadata", METADATA_MS));
   if (controller.image.bucket?.url !== url) throw new BucketUnusable(`Cannot restore "${url}": ${notEmpty}`);
 }

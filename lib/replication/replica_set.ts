@@ -313,7 +313,7 @@ export class ReplicaSet implements Partitions {
   }
 }
 
-const tieringInputs = (image: MetadataImage): readonly unknown[] => [image.bucket, versionLevel(image)];
+const tieringInputs = (image: MetadataImage): readonly unknown[] => [image.bucket?.isReadOnly, versionLevel(image)];
 
 function describe(log: PartitionLog): Record<string, unknown> {
   return {

@@ -489,6 +489,30 @@ test("if the bucket loses a manifest, nothing is written until it is back", asyn
   expect(await read(cluster, "orders")).toEqual(numbered(["a", "b", "c"]));
 });
 
+test("the loss of the latest manifest is noticed although its partition has no leader", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { nodes: 3 });
+  await using admin = await adminOf(cluster);
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [3]]]), configs: TIERED }]);
+  for (const value of ["a", "b"]) {
+    await write(cluster, "orders", value);
+    await evictAll(cluster);
+  }
+  destroy(cluster);
+  const [manifest, packs] = [bucket.files("manifests").at(-1)!, bucket.files("packs")];
+  renameSync(manifest, `${bucket.folder}/saved`);
+  await Promise.all([1, 2].map((id) => cluster.start(id)));
+  await cluster.until(({ topics }) => topics.get("orders")!.partitions[0]!.leader === -1);
+  expect(await round(cluster)).toBe(false);
+  expect(bucketOf(cluster).health.problem).toContain('may lack old records of "orders-0"');
+  expect(bucket.files("packs")).toEqual(packs);
+  renameSync(`${bucket.folder}/saved`, manifest);
+  await cluster.start(3);
+  await write(cluster, "orders", "c");
+  await copyAll(cluster);
+  expect(await read(cluster, "orders")).toEqual(numbered(["a", "b", "c"]));
+});
+
 test("after the bucket was emptied, a confirmation lets the copy continue", async () => {
   const bucket = newBucket();
   await using cluster = await start(bucket);

@@ -182,8 +182,8 @@ export class Writer {
     }
     this.#refuseTwin(loaded, term);
     if (!isKnown) {
-      const ownerId = expected?.ownerId ?? newOwnerId(this.#context);
-      const next = { url: store.url, ownerId, isReadOnly: false, isRestoring: false, restoredManifest: 0 };
+      const { ownerId = newOwnerId(this.#context), neededManifest = 0 } = expected ?? {};
+      const next = { url: store.url, ownerId, isReadOnly: false, isRestoring: false, restoredManifest: 0, neededManifest };
       await controller.changeBucket({ kind: "changeBucket", expected, next }, io.deadlines.in("bucket.metadata", STEP_MS));
     }
     const { bucket, clusterId } = controller.image;
@@ -232,7 +232,7 @@ export class Writer {
       startedAt,
       intervalMs: this.#intervalMs,
       cleanupDelayMs: this.#cleanupDelayMs,
-      mayLackChunks: !manifests.isContinuous,
+      mayLackChunks: !manifests.isContinuous || manifests.lastNumber < controller.image.bucket!.neededManifest,
       givenUp,
       lacking,
     };

@@ -9,8 +9,11 @@ type CommandOf<Kind> = Extract<BucketCommand, { readonly kind: Kind }>;
 
 const FINISHED = { filled: { source: null }, confirmed: { isUnconfirmed: false }, replicated: { replicationFactor: 0 } } as const;
 
-export const bucketParts = (bucket: BucketImage | null) =>
-  bucket === null ? [] : [bucket.url, bucket.ownerId, bucket.isReadOnly, bucket.isRestoring, bucket.restoredManifest];
+export function bucketParts(bucket: BucketImage | null) {
+  if (bucket === null) return [];
+  const { url, ownerId, isReadOnly, isRestoring, restoredManifest, neededManifest } = bucket;
+  return [url, ownerId, isReadOnly, isRestoring, restoredManifest, ...neededManifest > 0 ? [neededManifest] : []];
+}
 
 export const restoreParts = ({ source, isUnconfirmed, replicationFactor }: TopicRestore) => [
   source?.topicId,

@@ -109,6 +109,8 @@ export interface BucketImage {
   readonly isRestoring: boolean;
   /** Number of the manifest from which the cluster is restored. 0 if none is chosen. */
   readonly restoredManifest: number;
+  /** The latest manifest whose records may have left the disks, or 0. The bucket itself cannot show that its latest ones are missing. */
+  readonly neededManifest: number;
 }
 
 /** Types of resources with settings. A broker resource with an empty name holds the defaults for all brokers. */

@@ -336,6 +336,7 @@ function codecOf(record: MetadataRecord): Codec {
 
 /** Returns the lowest version level at which a record may be written. Add a rule here for each new field of an existing record type. */
 export function levelOfRecord(record: MetadataRecord): number {
+  if (record.type === "bucketChanged" && record.bucket.neededManifest > 0) return VERSION_LEVELS.tiering;
   const partitions = record.type === "topicCreated" ? record.topic.partitions : "partitions" in record ? record.partitions : [];
   const isMoving = partitions.some(({ adding, removing }) => adding !== undefined || removing !== undefined);
   return isMoving ? VERSION_LEVELS.elastic : levelOfRecordId(codecOf(record).id);

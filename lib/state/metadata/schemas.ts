@@ -139,7 +139,14 @@ export const firstUserCreated = message({ name: "FirstUserCreated", ...stored, f
 export const bucketChanged = message({
   name: "BucketChanged",
   ...stored,
-  fields: { url: string, ownerId: uuid, isReadOnly: bool, isRestoring: bool, restoredManifest: int64 },
+  fields: {
+    url: string,
+    ownerId: uuid,
+    isReadOnly: bool,
+    isRestoring: bool,
+    restoredManifest: int64,
+    neededManifest: tagged(0, 0, int64, 0),
+  },
 });
 
 /** A `startOffset` of -1 ends the tiering of a partition. */

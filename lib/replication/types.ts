@@ -91,7 +91,7 @@ export interface RemoteSearch {
   readonly inTurn: InTurn;
 }
 
-/** What the controller reports about the copy of a tiered partition. */
+/** The controller's report on the copy of a tiered partition. */
 export interface UploadedLog {
   readonly leaderEpoch: number;
   /** A restore would find all records below this offset. */

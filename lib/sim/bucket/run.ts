@@ -305,8 +305,11 @@ export class BucketRun {
 
   #awaitRetention(site: Site): void {
     const logs = () => site.nodes.running.flatMap(({ services }) => services.partitions.byName(AGING, 0) ?? []);
-    if (site.image.topics.get(AGING)?.restore?.isUnconfirmed) return;
-    this.#until("Retention", () => logs().every(({ logStartOffset, highWatermark }) => logStartOffset === highWatermark));
+    if (site.topics.find(({ name }) => name === AGING)?.restore?.isUnconfirmed) return;
+    this.#until(
+      "Retention",
+      () => site.nodes.running.length > 0 && logs().every(({ logStartOffset, highWatermark }) => logStartOffset === highWatermark),
+    );
   }
 
   #awaitIdleness({ nodes: { machines } }: Site): void {

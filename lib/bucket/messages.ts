@@ -13,6 +13,8 @@ export interface LogState extends PartitionKey {
   readonly lastEpoch: number;
   /** Set while the leader restores the log. A tiered one learns its real start only at the end of that. */
   readonly isFilling?: true;
+  /** Present while the log must catch up with the bucket. */
+  readonly openTransactionCount?: number;
   readonly stableOffset: number;
   readonly highWatermark: number;
   /** The high watermark before the survey has waited for open transactions. */

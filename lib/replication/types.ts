@@ -175,6 +175,8 @@ export interface Partition {
   appendImported(records: Uint8Array, bufferRef: BufferRef): AppendResult;
   /** Like `appendImported`, but only while the topic is filled from the bucket. The batches keep the leader epoch of the first one. */
   appendRestored(records: Uint8Array): AppendResult;
+  /** Ends an open transaction while the log catches up with the bucket. The caller must then move the local start past the marker. */
+  abortSkipped(producer: ActiveProducer): AppendResult;
   /** Returns whether the producer has an open transaction with this epoch in this partition. */
   isInTransaction(producerId: number, producerEpoch: number): boolean;
   readonly joins: TransactionJoins;

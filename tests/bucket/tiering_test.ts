@@ -105,6 +105,22 @@ async function returnAsNewLeader(cluster: TestCluster): Promise<void> {
   await cluster.until(({ topics }) => topics.get("orders")!.partitions[0]!.leader === 1);
 }
 
+/** Creates the topic on the two nodes that are not the controller. `replace` stops its leader, and elects the stopped replica. */
+async function withTwoReplicas(cluster: TestCluster) {
+  await copyAll(cluster);
+  await using admin = await adminOf(cluster);
+  const [first, second] = cluster.ids.filter((id) => id !== cluster.controllerId) as [number, number];
+  const configs = { "remote.storage.enable": "true", "min.insync.replicas": "1" };
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [first, second]]]), configs }]);
+  const replace = async (leader: number, next: number) => {
+    await cluster.stop(leader);
+    await cluster.start(next);
+    await using admin = await adminOf(cluster);
+    await admin.electLeaders([ORDERS], { isUnclean: true });
+  };
+  return { first, second, replace };
+}
+
 async function whileAway(bucket: TestBucket, work: () => Promise<void>): Promise<void> {
   renameSync(bucket.folder, `${bucket.folder}.away`);
   writeFileSync(bucket.folder, "");
@@ -353,18 +369,53 @@ test("after an unclean election, a log without records continues at the end of t
   expect((await statusOf(cluster)).health.lostTopicCount).toBe(0);
 });
 
+test("after an unclean election in a fenced cluster, a log continues after its own records in the bucket", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, { nodes: 3 });
+  const { first, second, replace } = await withTwoReplicas(cluster);
+  await cluster.stop(second);
+  await configure(cluster, TIERED);
+  await write(cluster, "orders", "a", "b");
+  await evictAll(cluster);
+  await using restored = await bucket.restore();
+  await write(restored, "orders", "of the new owner");
+  await copyAll(restored);
+  await write(cluster, "orders", "lost");
+  for (let count = 0; count < 2; count++) await round(cluster);
+  expect(bucketOf(cluster).health.state).toBe("fenced");
+  await replace(first, second);
+  await write(cluster, "orders", "c");
+  expect(await read(cluster, "orders")).toEqual(numbered(["a", "b", "c"]));
+});
+
+test.each([["has", false], ["lacks", true]])("an unclean leader ends a transaction whose marker the bucket %s", async (_, isBlocked) => {
+  await using cluster = await newBucket().start({}, { nodes: 3 });
+  const { first, second, replace } = await withTwoReplicas(cluster);
+  await copyAll(cluster, () => leaderOf(cluster).uploadedEnd === 0);
+  const connect = (transactionalId: string) => Producer.connect({ bootstrapServers: cluster.bootstrapServers, transactionalId });
+  await using producer = await connect("t");
+  await using blocker = await connect("blocker");
+  const commit = (beforeCommit: () => Promise<unknown>) =>
+    producer.transaction(async (transaction) => {
+      await transaction.send({ ...ORDERS, value: "a" });
+      await cluster.stop(second);
+      await beforeCommit();
+    }).then(async () => {
+      for (let count = 0; count < 10 && leaderOf(cluster).uploadedEnd === 0; count++) await round(cluster);
+      expect(leaderOf(cluster).uploadedEnd).toBe(isBlocked ? 1 : 2);
+      await replace(first, second);
+    });
+  await blocker.transaction((open) => commit(async () => isBlocked && await open.send({ ...ORDERS, value: "lost" })));
+  await write(cluster, "orders", "b");
+  expect(leaderOf(cluster).lastStableOffset).toBe(leaderOf(cluster).highWatermark);
+  const request = { fetchOffset: 0, maxBytes: 1_000, atLeastOne: true, reader: "committed" } as const;
+  expect((await leaderOf(cluster).read(request, deadlineOf(cluster))).abortedTransactions).toEqual([]);
+  expect(await read(cluster, "orders")).toEqual(["0:a", expect.stringMatching(/:b$/)]);
+});
+
 test("an unclean leader skips its records that a later leader has replaced", async () => {
   await using cluster = await newBucket().start({}, { nodes: 3 });
-  await copyAll(cluster);
-  await using admin = await adminOf(cluster);
-  const [first, second] = cluster.ids.filter((id) => id !== cluster.controllerId) as [number, number];
-  const configs = { "remote.storage.enable": "true", "min.insync.replicas": "1" };
-  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [first, second]]]), configs }]);
-  const replace = async (leader: number, next: number) => {
-    await cluster.stop(leader);
-    await cluster.start(next);
-    await admin.electLeaders([ORDERS], { isUnclean: true });
-  };
+  const { first, second, replace } = await withTwoReplicas(cluster);
   await write(cluster, "orders", "a");
   await copyAll(cluster, () => leaderOf(cluster).uploadedEnd === 1);
   await cluster.stop(second);
@@ -513,6 +564,29 @@ test("the loss of the latest manifest is noticed although its partition has no l
   expect(await read(cluster, "orders")).toEqual(numbered(["a", "b", "c"]));
 });
 
+test("missing manifests keep their numbers, so that putting them back late does no harm", async () => {
+  const bucket = newBucket();
+  await using cluster = await start(bucket, { "local.retention.bytes": "-2" });
+  const values = valuesOf(8);
+  for (const value of values) {
+    await write(cluster, "orders", value);
+    await copyAll(cluster);
+  }
+  await cluster.stop(1);
+  const removed = bucket.files("manifests").slice(-6).map((path) => [path, readFileSync(path)] as const);
+  for (const [path] of removed) rmSync(path);
+  await cluster.start(1);
+  await write(cluster, "orders", "new");
+  await configure(cluster, TIERED);
+  await evictAll(cluster);
+  destroy(cluster);
+  for (const [path, content] of removed) writeFileSync(path, content);
+  await using restored = await bucket.restore();
+  await copyAll(restored);
+  expect(leaderOf(restored).logEndOffset).toBe(9);
+  expect(await read(restored, "orders")).toEqual(numbered([...values, "new"]));
+});
+
 test("after the bucket was emptied, a confirmation lets the copy continue", async () => {
   const bucket = newBucket();
   await using cluster = await start(bucket);
@@ -584,6 +658,7 @@ test("a copy reads the history of the original, follows its merges and deletions
   await passHours(cluster, 0, 5);
   const manifests = bucket.files("manifests");
   await round(copy);
+  expect(leaderOf(copy).totalBytes).toBeGreaterThan(leaderOf(copy).sizeBytes);
   expect(await read(copy, "orders")).toEqual(["1:b"]);
   expect(bucket.files("manifests")).toEqual(manifests);
 });

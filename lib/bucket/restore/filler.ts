@@ -8,6 +8,7 @@ import { BucketUnusable, problemOf, SKIP_ADVICE, StepFailed } from "../errors.ts
 import type { FillFailure, FillPiece, RequestOf } from "../messages.ts";
 import { decodeChunk } from "../objects/chunk.ts";
 import { packKey, readingAhead } from "../objects/store.ts";
+import { openTransactions } from "../upload/survey.ts";
 import { appendsOf, type ChunkContent, restoredBatches } from "./batches.ts";
 import { OffsetLimits } from "./group_offsets.ts";
 
@@ -68,6 +69,18 @@ function damageOf({ services }: Context, { topicId, partition, chunk }: FillPiec
   return `Cannot restore the offsets ${baseOffset} to ${endOffset - 1} of "${name}": "${packKey(pack)}" is damaged or missing`;
 }
 
+/**
+ * The real markers of these transactions are in the bucket, or lost. They would hang, and a later abort would hide their committed records.
+ * The new markers take offsets that the log skips, so no reader sees them. @throws {StepFailed}
+ */
+function endSkippedTransactions(partition: Partition, endOffset: number): void {
+  for (const producer of openTransactions(partition)) {
+    if (partition.logEndOffset >= endOffset) return;
+    const result = partition.abortSkipped(producer);
+    if (!result.ok) throw new StepFailed(result.message ?? result.error);
+  }
+}
+
 class Filler {
   readonly #context: Context;
   readonly #limits: readonly OffsetLimits[];
@@ -83,10 +96,13 @@ class Filler {
   async add(piece: FillPiece, content: () => ChunkContent): Promise<void> {
     const { chunk, endOffset, startOffset } = piece;
     const partition = this.#partitionOf(piece, piece.after);
+    const onlySkips = chunk === null && startOffset === endOffset;
+    if (onlySkips) endSkippedTransactions(partition, endOffset);
+    if (onlySkips && partition.highWatermark < endOffset) this.#uncommitted.add(partition);
     const { logEndOffset: logEnd } = partition;
     if (logEnd < endOffset) {
       // A log that only skips offsets must not claim that an earlier epoch ends after them.
-      const leaderEpoch = chunk === null && startOffset === endOffset ? partition.leaderEpoch : Math.max(0, partition.epochAt(logEnd - 1));
+      const leaderEpoch = onlySkips ? partition.leaderEpoch : Math.max(0, partition.epochAt(logEnd - 1));
       const target = { logEnd, leaderEpoch, baseOffset: chunk?.baseOffset ?? 0, endOffset };
       let batches = restoredBatches(content(), target);
       for (const limits of partition.topic === OFFSETS_TOPIC && chunk !== null ? this.#limits : []) {

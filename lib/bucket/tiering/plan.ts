@@ -79,8 +79,22 @@ export function uploadedLog({ packs }: Catalog, copy: PartitionCopy, log: LogSta
   const local = copy.chunks.slice(indexAt(copy.chunks, log.localStartOffset));
   const unsafe = local.find((chunk) => packs.get(chunk.pack)!.isDamaged || !isFinal(chunk, log));
   const covered = unsafe === undefined ? copy.chunks : copy.chunks.slice(0, copy.chunks.indexOf(unsafe));
-  const bytes = covered.reduce((sum, { bytes, trailerBytes = 0 }) => sum + bytes - trailerBytes, 0);
-  return { leaderEpoch: log.leaderEpoch, endOffset: unsafe?.baseOffset ?? endOf(copy), bytes };
+  return { leaderEpoch: log.leaderEpoch, endOffset: unsafe?.baseOffset ?? endOf(copy), bytes: batchBytes(covered) };
+}
+
+/** Like `uploadedLog`, for the copy of another cluster. It gives the size of the history, and lets no more records leave the disks. */
+export function evictedLog({ chunks }: PartitionCopy, { leaderEpoch, localStartOffset: endOffset }: LogState): UploadedLog {
+  return { leaderEpoch, endOffset, bytes: batchBytes(chunks.filter(({ baseOffset }) => baseOffset < endOffset)) };
+}
+
+const batchBytes = (chunks: readonly Chunk[]): number => chunks.reduce((sum, { bytes, trailerBytes = 0 }) => sum + bytes - trailerBytes, 0);
+
+/** Returns the end of the records that a fenced cluster has uploaded. Those of the new owner have much higher leader epochs. */
+export function endBeforeTakeover(copy: PartitionCopy | undefined, { leaderEpoch }: LogState): number {
+  if (copy === undefined) return 0;
+  const [, end = endOf(copy)] = epochsOf(copy).find(([epoch]) => epoch > leaderEpoch) ?? [];
+  // If the new owner has deleted them all, its start says nothing about this log.
+  return end > copy.startOffset ? end : 0;
 }
 
 /** @throws {StepFailed} if a search by time would skip records that the catalog lacks. */

@@ -4,16 +4,28 @@
  */
 import { invariant } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
+import type { UploadedLog } from "../../replication/types.ts";
 import { isTiered, type TierChange } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { type Chunk, endOf, keyOf } from "../catalog/types.ts";
+import { type Chunk, endOf, keyOf, type PartitionCopy } from "../catalog/types.ts";
 import { activeBrokers, type Context, FINISH_MS, log, PACKS_IN_MEMORY, STEP_MS } from "../context.ts";
 import { problemOf } from "../errors.ts";
 import { forEachCopy, type LedLog, surveyLogs } from "../logs.ts";
 import type { RequestOf } from "../messages.ts";
 import { decodeChunk } from "../objects/chunk.ts";
 import { readingAhead } from "../objects/store.ts";
-import { expiredEnd, expiringCount, expiryOf, isUnchecked, mayBegin, tierChange, tierOf, uploadedLog } from "./plan.ts";
+import {
+  endBeforeTakeover,
+  evictedLog,
+  expiredEnd,
+  expiringCount,
+  expiryOf,
+  isUnchecked,
+  mayBegin,
+  tierChange,
+  tierOf,
+  uploadedLog,
+} from "./plan.ts";
 
 /** Number of changes in one command. */
 const CHANGES_MAX = 2_000;
@@ -74,7 +86,7 @@ export class Tiers {
     const problem = await this.#catchUp(unchecked, changes) ?? await this.#expireParts(partly, nowMs, changes);
     await this.#change(changes);
     if (ready.length > 0) await this.#relyOn(catalog.header!.number);
-    await this.#report(catalog, ready);
+    await this.#report(catalog, ready, (copy, log) => uploadedLog(catalog, copy, log));
     return problem;
   }
 
@@ -88,18 +100,22 @@ export class Tiers {
     const logs = await surveyLogs(this.#context, tiered.map(({ topicId }) => topicId));
     const changes: TierChange[] = [];
     const unchecked: (readonly [LedLog, number])[] = [];
+    // A read-only copy cannot tell the later records of the original from those that it has restored.
+    const ownEnd = this.#image.bucket!.isReadOnly ? () => 0 : endBeforeTakeover;
     for (const log of logs.byKey.values()) {
       const tier = tierOf(this.#image, log);
       if (tier === undefined || log.tiering === undefined) continue;
-      const storedStart = catalog === null ? -1 : catalog.copyOf(log)?.startOffset ?? Infinity;
+      const copy = catalog?.copyOf(log);
+      const storedStart = catalog === null ? -1 : copy?.startOffset ?? Infinity;
       const isBehind = isUnchecked(this.#image, log);
-      if (isBehind && (catalog !== null || log.tiering.isEnding)) unchecked.push([log, tier.startOffset]);
+      if (isBehind && (catalog !== null || log.tiering.isEnding)) unchecked.push([log, Math.max(tier.startOffset, ownEnd(copy, log))]);
       else if (isBehind) continue;
       else if (this.#ends(log) || storedStart >= log.localStartOffset) changes.push(tierChange("end", log, log.localStartOffset));
       else if (storedStart > tier.startOffset) changes.push(tierChange("delete", log, storedStart));
     }
     const problem = await this.#catchUp(unchecked, changes);
     await this.#change(changes);
+    if (catalog !== null) await this.#report(catalog, [...logs.byKey.values()].filter((log) => catalog.copyOf(log)), evictedLog);
     return problem;
   }
 
@@ -203,11 +219,11 @@ export class Tiers {
   }
 
   /** A node that misses the report keeps its records until the next one. */
-  async #report(catalog: Catalog, logs: readonly LedLog[]): Promise<void> {
+  async #report(catalog: Catalog, logs: readonly LedLog[], describe: (copy: PartitionCopy, log: LedLog) => UploadedLog): Promise<void> {
     const byNode = new Map<NodeId, RequestOf<"evict">[number][]>(activeBrokers(this.#context).map((node) => [node, []]));
     await forEachCopy(this.#context.services.io, catalog, logs, (log, copy) => {
       const { topicId, partition } = log;
-      const uploaded = { topicId, partition, ...uploadedLog(catalog, copy, log) };
+      const uploaded = { topicId, partition, ...describe(copy, log) };
       for (const node of this.#image.topicById(topicId)?.partitions[partition]?.replicas ?? []) byNode.get(node)?.push(uploaded);
     });
     await Promise.all(

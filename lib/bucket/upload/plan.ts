@@ -53,17 +53,19 @@ function restartCopy(draft: Draft, { topicId, partition }: PartitionKey, keptEnd
 }
 
 /**
- * An unclean leader may have records that a later leader has replaced, and that it would have truncated as a follower. They must not follow
- * those of the later epoch. So the copy gets a gap in their place, which the log then skips.
+ * Appends a gap to the copy if an unclean leader must skip more offsets than it has:
+ * - The leader may have records that a later leader has replaced. They must not follow those of the later epoch.
+ * - It needs an offset for the marker of each open transaction whose records it skips.
  */
-export function skipReplaced(draft: Draft, log: LogState): void {
+export function extendForSkip(draft: Draft, log: LogState): void {
   const { chunks } = draft.catalog.copyOf(log)!;
-  const isReplaced = chunks.some(({ epochs = [] }) => epochs.some(([epoch]) => epoch > log.lastEpoch));
-  const last = chunks.at(-1)!;
+  const last = chunks.at(-1);
   // If the log starts after the copy, the bucket lacks records. A gap would hide that.
-  if (isReplaced && log.localStartOffset <= last.endOffset && last.endOffset < log.endOffset) {
-    addExisting(draft, log, { ...last, endOffset: log.endOffset });
-  }
+  if (last === undefined || log.localStartOffset > last.endOffset) return;
+  const isReplaced = chunks.some(({ epochs = [] }) => epochs.some(([epoch]) => epoch > log.lastEpoch));
+  const skipsAll = isReplaced || log.endOffset <= last.endOffset;
+  const endOffset = log.endOffset + (log.openTransactionCount ?? 0);
+  if (skipsAll && endOffset > last.endOffset) addExisting(draft, log, { ...last, endOffset });
 }
 
 /** Appends a chunk whose pack is in the catalog already, and may be retired. */

@@ -15,7 +15,7 @@ import { LOST_ADVICE, StepFailed } from "../errors.ts";
 import { forEachCopy, type LedLog, type Logs, surveyLogs } from "../logs.ts";
 import type { OffsetRange } from "../messages.ts";
 import { isUnchecked } from "../tiering/plan.ts";
-import { accept, duePacks, followLog, keptEndOf, needsOwnPacks, newRanges, oldRanges, skipReplaced } from "./plan.ts";
+import { accept, duePacks, extendForSkip, followLog, keptEndOf, needsOwnPacks, newRanges, oldRanges } from "./plan.ts";
 
 /** The parts of the interval for open transactions, and for uploading offsets again. New records may take all of it. */
 const TRANSACTION_SHARE = 1 / 6;
@@ -154,7 +154,7 @@ export class Round {
         }
         if (log?.tiering !== undefined) this.tiered.push(log);
         if (log === undefined || isUnchecked(image, log)) {
-          if (log !== undefined) skipReplaced(draft, log);
+          if (log !== undefined) extendForSkip(draft, log);
           found.isComplete = false;
           const why = log === undefined ? 'has no working leader. "barnabas doctor" shows why' : "must catch up with the bucket first";
           this.problem ??= logs.problem ?? `Cannot copy "${name}-${partition}": it ${why}`;

@@ -5,6 +5,9 @@ import type { LogState, RequestOf, TieringRules } from "../messages.ts";
 
 const isReady = (partition: Partition): boolean => partition.isLeader && partition.isHighWatermarkCurrent && !partition.isDamaged;
 
+export const openTransactions = (partition: Partition) =>
+  partition.producers().filter(({ currentTxnStartOffset }) => currentTxnStartOffset >= 0);
+
 export async function survey(context: Context, { topicIds, waitMs }: RequestOf<"survey">): Promise<readonly LogState[]> {
   const { io, partitions } = context.services;
   const wanted = topicIds && new Set(topicIds);
@@ -38,6 +41,7 @@ export async function survey(context: Context, { topicIds, waitMs }: RequestOf<"
     cleanedTo: partition.cleanedTo,
     purgeOffset: partition.purgeOffset,
     ...partition.settings.isFilling && { isFilling: true },
+    ...partition.isFilling && { openTransactionCount: openTransactions(partition).length },
     ...partition.settings.log.localRetention !== undefined && { tiering: tieringRules(context, partition) },
   }));
 }

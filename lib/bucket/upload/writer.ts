@@ -170,7 +170,7 @@ export class Writer {
     const { term } = controller.quorum();
     const tooOld = refusalBelowLevel(controller.image, VERSION_LEVELS.bucket, "use the bucket");
     if (tooOld !== null) throw new StepFailed(tooOld.message);
-    const loaded = this.#loaded = await loadCatalog(store);
+    let loaded = this.#loaded = await loadCatalog(store);
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
     const expected = controller.image.bucket;
     const isKnown = expected?.url === store.url;
@@ -189,6 +189,9 @@ export class Writer {
     const { bucket, clusterId } = controller.image;
     if (bucket?.url !== store.url || bucket.isReadOnly || bucket.isRestoring) throw new StepFailed("The bucket of the cluster has changed");
     if (isKnown && loaded.lastNumber === 0) log("warn", "The bucket is empty. Everything is uploaded again", { url: store.url });
+    // Missing manifests count as damaged, so that their numbers stay free for an operator who puts them back.
+    const lacksLatest = this.#tiers.areInUse && loaded.lastNumber < bucket.neededManifest;
+    if (lacksLatest) loaded = this.#loaded = await loadCatalog(store, bucket.neededManifest);
     if (loaded.damaged !== null) log("warn", "A manifest is damaged. All later changes are uploaded again", { number: loaded.damaged });
     // The catalog ends before the damaged manifest. If that is older than the restore, the changes of the restore are missing too.
     const lacksTakeover = (loaded.damaged ?? Infinity) <= bucket.restoredManifest && loaded.catalog.header !== null;
@@ -232,7 +235,7 @@ export class Writer {
       startedAt,
       intervalMs: this.#intervalMs,
       cleanupDelayMs: this.#cleanupDelayMs,
-      mayLackChunks: !manifests.isContinuous || manifests.lastNumber < controller.image.bucket!.neededManifest,
+      mayLackChunks: !manifests.isContinuous,
       givenUp,
       lacking,
     };

@@ -299,7 +299,16 @@ export class LocalPartition implements Partition {
   }
 
   endTransaction(marker: TransactionMarker): AppendResult {
-    const refusal = this.#refusalOf(-1);
+    return this.#appendMarker(marker, this.#refusalOf(-1));
+  }
+
+  abortSkipped({ producerId, producerEpoch, coordinatorEpoch }: ActiveProducer): AppendResult {
+    invariant(this.isFilling, "only a log that skips the records of a transaction ends it without its coordinator");
+    const marker = { producerId, producerEpoch, coordinatorEpoch, isCommit: false, isNewEpoch: false };
+    return this.#appendMarker(marker, this.#state.refusalOf(-1));
+  }
+
+  #appendMarker(marker: TransactionMarker, refusal: ReturnType<PartitionState["refusalOf"]>): AppendResult {
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     const check = this.#log.checkMarker(marker);
     if (check.kind === "duplicate") return accepted(this, -1, this.#log.logEndOffset - 1, -1);

@@ -1,12 +1,12 @@
 /** Runs the commands of the CLI against Barnabas and Apache Kafka 4.4.0 and expects the same output. */
 import { expect, test } from "bun:test";
 import { executable, fresh } from "../support/broker.ts";
-import { onEachCluster } from "../support/clusters.ts";
+import { KAFKA, onEachCluster } from "../support/clusters.ts";
 import { run as runProcess } from "../support/process.ts";
 
 const id = expect.stringMatching(/^[\w-]{22}$/);
 
-onEachCluster((bootstrap) => {
+onEachCluster((bootstrap, cluster) => {
   const cli = async (args: readonly string[], stdin?: string) => {
     const env = { BARNABAS_BOOTSTRAP: bootstrap() };
     const { exitCode, stdout, stderr } = await runProcess([executable, ...args], { env, timeoutMs: 60_000, ...(stdin ? { stdin } : {}) });
@@ -43,8 +43,9 @@ onEachCluster((bootstrap) => {
     expect(await cli(["topic", "create", topic])).toMatchObject({ code: 1, error: expect.stringContaining("TOPIC_ALREADY_EXISTS") });
     expect(await cli(["topic", "create", topic, "--if-not-exists"])).toMatchObject({ code: 0 });
     // Only Barnabas reports the sizes.
-    expect(await json("topic", "list", topic)).toMatchObject([
-      { name: topic, topicId: id, isInternal: false, partitions: 2, replicationFactor: 1, underReplicated: 0, offline: 0 },
+    const sizes = cluster === KAFKA ? { sizeBytes: null, totalSizeBytes: null } : { sizeBytes: 0, totalSizeBytes: 0 };
+    expect(await json("topic", "list", topic)).toEqual([
+      { name: topic, topicId: id, isInternal: false, partitions: 2, replicationFactor: 1, underReplicated: 0, offline: 0, ...sizes },
     ]);
     const [described] = await json("topic", "describe", topic);
     expect(described.partitions.map(({ start, end }: { start: number; end: number }) => [start, end])).toEqual([[0, 0], [0, 0]]);

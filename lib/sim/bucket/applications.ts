@@ -90,6 +90,7 @@ export class Batch {
     this.sent = this.#records.map(({ key, value, timestamp, headers: { id } }) => ({
       ...{ id, key, batch, isTombstone: value === null, text: recordText(key, value, timestamp, id), place: null },
       ...{ mayRepeat: kind === "plain" || target.topic === FRAGILE, mayAppear: kind !== "transactional" },
+      isTransactional: kind === "transactional",
     }));
     for (const record of this.sent) site.ledger.records.set(record.id, record);
   }

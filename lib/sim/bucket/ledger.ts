@@ -9,6 +9,7 @@ export interface SentRecord extends Omit<StoredRecord, "offset"> {
   /** Ids of the records that may be in the same batch. */
   readonly batch: readonly string[];
   readonly mayRepeat: boolean;
+  readonly isTransactional?: boolean;
   /** False while the producer has not tried to commit the record's transaction. */
   mayAppear: boolean;
   /** Null until the record, or its transaction, is acknowledged. */

@@ -118,6 +118,8 @@ export class TierChecks {
       const chunk = chunks.find(({ baseOffset, endOffset }) => baseOffset <= offset && offset < endOffset);
       const bytes = chunk && objects.get(`packs/${chunk.pack}`)?.subarray(chunk.position, chunk.position + chunk.bytes);
       if (bytes !== undefined && Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(id)) {
+        // A rescue can lose a commit before its upload. The records are then uploaded as aborted ones.
+        if (this.#site.isRescued && record.isTransactional) continue;
         // A replica that has compacted more of its log may still replace the chunk.
         if (topic.name !== CONVERTED && !this.#conditions.hasDamage) ledger.tiered.add(record);
       } else if (ledger.tiered.has(record) || hasAllRecords && offset < localStart) return `lacks ${id} at offset ${offset} in the bucket`;

@@ -121,6 +121,13 @@ async function withTwoReplicas(cluster: TestCluster) {
   return { first, second, replace };
 }
 
+/** Returns a function that puts the files back. */
+function remove(paths: readonly string[]): () => void {
+  const contents = paths.map((path) => readFileSync(path));
+  for (const path of paths) rmSync(path);
+  return () => paths.forEach((path, at) => writeFileSync(path, contents[at]!));
+}
+
 async function whileAway(bucket: TestBucket, work: () => Promise<void>): Promise<void> {
   renameSync(bucket.folder, `${bucket.folder}.away`);
   writeFileSync(bucket.folder, "");
@@ -573,18 +580,36 @@ test("missing manifests keep their numbers, so that putting them back late does 
     await copyAll(cluster);
   }
   await cluster.stop(1);
-  const removed = bucket.files("manifests").slice(-6).map((path) => [path, readFileSync(path)] as const);
-  for (const [path] of removed) rmSync(path);
+  const putBack = remove(bucket.files("manifests").slice(-6));
   await cluster.start(1);
   await write(cluster, "orders", "new");
   await configure(cluster, TIERED);
   await evictAll(cluster);
   destroy(cluster);
-  for (const [path, content] of removed) writeFileSync(path, content);
+  putBack();
   await using restored = await bucket.restore();
   await copyAll(restored);
   expect(leaderOf(restored).logEndOffset).toBe(9);
   expect(await read(restored, "orders")).toEqual(numbered([...values, "new"]));
+});
+
+test("a restored cluster that misses all its manifests waits for them, and keeps its new topics tiered", async () => {
+  const bucket = newBucket();
+  await using old = await bucket.start();
+  await copyAll(old);
+  destroy(old);
+  const oldCount = bucket.files("manifests").length;
+  await using cluster = await start(bucket, {}, {}, { "bucket.restore": "true" });
+  await write(cluster, "orders", "a");
+  await evictAll(cluster);
+  await cluster.stop(1);
+  const putBack = remove(bucket.files("manifests").slice(oldCount));
+  await cluster.start(1);
+  await round(cluster);
+  expect(bucketOf(cluster).health.problem).toContain("All manifests of this cluster");
+  putBack();
+  await copyAll(cluster);
+  expect(await read(cluster, "orders")).toEqual(["0:a"]);
 });
 
 test("after the bucket was emptied, a confirmation lets the copy continue", async () => {

@@ -255,7 +255,9 @@ export class Restorer {
       source: tiered.has(log) ? { startOffset: sourceEnd(sourceOfLog(log)), chunks: [] } : sourceOfLog(log),
     }));
     const due = all.filter((one) => tiered.has(one.log) && isFilled(one) && !this.#isTiered(one.log));
-    const changes = due.map(({ log }) => tierChange("check", log, sourceOfLog(log).startOffset));
+    // The adopted chunks decide. Parts of the source may have expired, before the adoption or after it.
+    const startOf = (log: LedLog) => (this.#writer.catalog?.copyOf(log) ?? sourceOfLog(log)).startOffset;
+    const changes = due.map(({ log }) => tierChange("check", log, Math.min(startOf(log), log.endOffset)));
     if (changes.length > 0) await this.#context.services.controller.changeBucket({ kind: "changeTiers", changes }, this.#deadline);
     return all;
   }

@@ -85,7 +85,7 @@ export class Tiers {
     });
     const problem = await this.#catchUp(unchecked, changes) ?? await this.#expireParts(partly, nowMs, changes);
     await this.#change(changes);
-    if (ready.length > 0) await this.#relyOn(catalog.header!.number);
+    await this.relyOn(catalog.header!.number);
     await this.#report(catalog, ready, (copy, log) => uploadedLog(catalog, copy, log));
     return problem;
   }
@@ -210,10 +210,10 @@ export class Tiers {
   }
 
   /** Lets later controllers notice if this manifest is missing. */
-  async #relyOn(neededManifest: number): Promise<void> {
+  async relyOn(neededManifest: number): Promise<void> {
     const { io, controller } = this.#context.services;
     const expected = this.#image.bucket!;
-    if (expected.neededManifest === neededManifest) return;
+    if (!this.areInUse || expected.neededManifest === neededManifest) return;
     const command = { kind: "changeBucket", expected, next: { ...expected, neededManifest } } as const;
     await controller.changeBucket(command, io.deadlines.in("bucket.metadata", STEP_MS));
   }

@@ -174,12 +174,7 @@ export class Writer {
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
     const expected = controller.image.bucket;
     const isKnown = expected?.url === store.url;
-    if (loaded.latest === null ? loaded.lastNumber > 0 && !isKnown : loaded.latest.ownerId !== expected?.ownerId) {
-      throw new StepFailed(
-        this.#fencedProblem = `"${store.url}" now belongs to another cluster (${loaded.latest?.clusterId ?? "unknown"}), so this one is ` +
-          "no longer copied. Stop this cluster, or restart its nodes with another --bucket",
-      );
-    }
+    this.#refuseOtherOwner(loaded);
     this.#refuseTwin(loaded, term);
     if (!isKnown) {
       const { ownerId = newOwnerId(this.#context), neededManifest = 0 } = expected ?? {};
@@ -199,6 +194,24 @@ export class Writer {
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
     const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId, writer: { term, id: this.#id } });
     return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweptTo: null, sweepProblem: null };
+  }
+
+  /** @throws {StepFailed} */
+  #refuseOtherOwner({ latest, lastNumber }: Loaded): void {
+    const { services: { controller: { image: { bucket } } }, store: { url } } = this.#context;
+    const isKnown = bucket?.url === url;
+    if (latest === null ? lastNumber === 0 || isKnown : latest.ownerId === bucket?.ownerId) return;
+    // The owner before a restore must not fence this cluster. Its catalog would then decide which tiered records have expired.
+    if (isKnown && latest!.number < bucket.restoredManifest) {
+      throw new StepFailed(
+        `All manifests of this cluster in "${url}" are damaged or missing, and the others belong to cluster ${latest!.clusterId}. ` +
+          "Put them back, or restart the nodes with another --bucket",
+      );
+    }
+    throw new StepFailed(
+      this.#fencedProblem = `"${url}" now belongs to another cluster (${latest?.clusterId ?? "unknown"}), so this one is ` +
+        "no longer copied. Stop this cluster, or restart its nodes with another --bucket",
+    );
   }
 
   /**
@@ -262,6 +275,7 @@ export class Writer {
     if (this.#isSnapshotDue(catalog)) {
       this.#hasDamagedManifests = false;
       await manifests.writeSnapshot();
+      await this.#tiers.relyOn(manifests.lastNumber);
     }
     return round;
   }

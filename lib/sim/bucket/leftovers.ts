@@ -31,7 +31,8 @@ export function leftoverOf(store: SimStore, ledger: Ledger, source: Content): st
 }
 
 /** Describes packs that the catalog does not have, or returns null. Expired packs are such orphans until their sweep ends. */
-export function orphansOf(store: SimStore, contents: BucketContents): string | null {
+export function orphansOf(store: SimStore, contents: BucketContents | null): string | null {
+  if (contents === null) return "the controller has not read the bucket";
   const packs = [...store.objects.keys()].filter((key) => key.startsWith("packs/"));
   return packs.length === contents.objectCount ? null : `the bucket has ${packs.length} packs, but knows ${contents.objectCount}`;
 }

@@ -374,7 +374,7 @@ export class BucketRun {
     const leftover = leftoverOf(store, site.ledger, { ...before, partitions: [...before.partitions, ...undone] });
     if (leftover !== null) throw new Violation(`expiry: ${leftover}`);
     const endsAt = this.#world.now + spareMs;
-    for (let orphans; (orphans = orphansOf(store, this.#status(site).contents!)) !== null; this.#pass(POLL_MS)) {
+    for (let orphans; (orphans = orphansOf(store, this.#status(site).contents)) !== null; this.#pass(POLL_MS)) {
       if (this.#world.now > endsAt) throw new Violation(`expiry: ${orphans}`);
     }
     this.#shared.count("expired");

@@ -14,14 +14,14 @@ class SmallCache {
   /** The topic of each finished download. */
   readonly loaded: string[] = [];
 
-  /** Requests a block of a new partition. */
-  request(topicId: string, bytes = BLOCK_BYTES): Download {
+  /** Requests a block of a partition, by default of a new one. */
+  request(topicId: string, bytes = BLOCK_BYTES, partition = { topicId } as Partition): Download {
     const load = (download: Download) => {
       if (bytes > download.bytes) return Promise.resolve(bytes);
       this.loaded.push(topicId);
       return Promise.resolve({ batches: new Uint8Array(bytes), aborted: [] });
     };
-    return this.downloads.request({ partition: { topicId } as Partition, from: 0, end: 1, aheadCount: 1, bytes: BLOCK_BYTES, load })!;
+    return this.downloads.request({ partition, from: 0, end: 1, aheadCount: 1, bytes: BLOCK_BYTES, load })!;
   }
 
   /** Waits like a delayed fetch, and reads only the first batch. */
@@ -43,6 +43,16 @@ test("the downloads of a fetch that has ended do not hold up the next reader", a
   await cache.pass(2_000);
   expect(next.content).not.toBeNull();
   expect(cache.loaded.length).toBe(3);
+});
+
+test("a flood of fetches in one partition takes only a small part of the queue", async () => {
+  const cache = new SmallCache();
+  const { partition } = cache.request("orders");
+  const request = () => cache.request("orders", BLOCK_BYTES, partition);
+  expect(Array.from({ length: 20_000 }, request).filter((download) => download !== null).length).toBeLessThan(200);
+  expect(cache.request("orders")).not.toBeNull();
+  await cache.pass(1_000);
+  expect(request()).not.toBeNull();
 });
 
 test("topics take turns, and readers keep their places while they wait", async () => {

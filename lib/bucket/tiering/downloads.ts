@@ -12,6 +12,8 @@ const RUNNING_MAX = 32;
 const RESERVED_COUNT = 8;
 const AHEAD_COUNT_MAX = 32;
 const QUEUED_MAX = 10_000;
+/** Each fetch searches the downloads of its partition. With thousands of them, one client could delay all others. */
+const PARTITION_QUEUED_MAX = 128;
 /** How long a result keeps its memory against other readers: until its first read, and between two reads. Its reader may never return. */
 const HOLD_MS = { first: 1_000, next: 200 };
 /** How long a result stays after it was read. One that is unread then no longer limits read-ahead. */
@@ -62,6 +64,7 @@ export class Downloads {
   /** The topic whose turn is next comes first. */
   readonly #queues = new Map<Uuid, Set<Entry>>();
   #queuedCount = 0;
+  readonly #queuedCounts = new WeakMap<Partition, number>();
   /** The least recently used first. */
   readonly #finished = new Set<Entry>();
   #runningCount = 0;
@@ -91,7 +94,9 @@ export class Downloads {
 
   /** Begins a download for a reader that waits, or queues it. Returns null if the queue is full. */
   request(download: NewDownload): Download | null {
-    const isFull = this.#queuedCount >= QUEUED_MAX && this.#queues.has(download.partition.topicId);
+    const { partition } = download;
+    const isFull = this.#queuedCount >= QUEUED_MAX && this.#queues.has(partition.topicId) ||
+      (this.#queuedCounts.get(partition) ?? 0) >= PARTITION_QUEUED_MAX;
     if (isFull || this.#isClosed) return null;
     const entry = this.#add(download);
     this.#enqueue(entry);
@@ -155,14 +160,19 @@ export class Downloads {
   #enqueue(entry: Entry): void {
     const { topicId } = entry.partition;
     this.#queues.set(topicId, (this.#queues.get(topicId) ?? new Set<Entry>()).add(entry));
-    this.#queuedCount++;
+    this.#countQueued(entry, 1);
     this.#startQueued();
   }
 
   #dequeue(entry: Entry): void {
     const queue = this.#queues.get(entry.partition.topicId);
-    if (queue?.delete(entry)) this.#queuedCount--;
+    if (queue?.delete(entry)) this.#countQueued(entry, -1);
     if (queue?.size === 0) this.#queues.delete(entry.partition.topicId);
+  }
+
+  #countQueued({ partition }: Entry, change: number): void {
+    this.#queuedCount += change;
+    this.#queuedCounts.set(partition, (this.#queuedCounts.get(partition) ?? 0) + change);
   }
 
   #startQueued(): void {

@@ -42,7 +42,7 @@ export interface TieringRules {
 
 /** Asks for the chunks that have offsets from `from` to `end`. */
 export interface ChunkQuery extends PartitionKey, OffsetRange {
-  /** Leaves out the chunks that have only older records. */
+  /** Leaves out the chunks that have only older records. Above 2^53, both times are rounded for this. */
   readonly sinceMs: number;
   /** Asks only for the chunks that may have the latest time, instead of the first ones. */
   readonly isLargest: boolean;

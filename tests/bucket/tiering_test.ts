@@ -16,7 +16,7 @@ import { importRecords } from "../../lib/broker/transfer/records.ts";
 import type { BucketLimits } from "../../lib/bucket/mod.ts";
 import { Consumer, Producer } from "../../lib/connect.ts";
 import { unpooled } from "../../lib/io/mod.ts";
-import { gapBatches } from "../../lib/protocol/mod.ts";
+import { gapBatches, type Int64 } from "../../lib/protocol/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
 import type { LocalPartition } from "../../lib/replication/mod.ts";
 import type { ClusterOptions, TestCluster } from "../support/cluster.ts";
@@ -71,7 +71,7 @@ async function configure(cluster: TestCluster, settings: Record<string, string>)
   );
 }
 
-async function offsetsAt(cluster: TestCluster, ...timestamps: readonly number[]) {
+async function offsetsAt(cluster: TestCluster, ...timestamps: readonly Int64[]) {
   const partition = leaderOf(cluster);
   const found = await Promise.all(
     timestamps.map((timestamp) => offsetAt(partition, timestamp, partition.highWatermark, deadlineOf(cluster))),
@@ -79,7 +79,7 @@ async function offsetsAt(cluster: TestCluster, ...timestamps: readonly number[])
   return found.map((one) => one?.offset ?? null);
 }
 
-async function writeAt({ bootstrapServers }: TestCluster, ...timestamps: readonly number[]): Promise<void> {
+async function writeAt({ bootstrapServers }: TestCluster, ...timestamps: readonly Int64[]): Promise<void> {
   await using producer = await Producer.connect({ bootstrapServers });
   for (const timestamp of timestamps) await producer.send({ ...ORDERS, value: `at ${timestamp}.`, timestamp });
 }
@@ -270,6 +270,20 @@ test("a search by time covers the bucket and the disk, and leaves out deleted re
   expect(await offsetsAt(cluster, 0, 250, 350, 850, MAX_TIMESTAMP)).toEqual([1, 2, 4, null, 4]);
   await writeAt(cluster, 1_000);
   expect(await offsetsAt(cluster, 850, MAX_TIMESTAMP)).toEqual([10, 10]);
+});
+
+test("a search by time is exact for timestamps above 2^53", async () => {
+  await using cluster = await start(
+    newBucket(),
+    { "message.timestamp.after.max.ms": `${2n ** 63n - 1n}` },
+    withLimits({ blockBytes: 100 }),
+  );
+  const base = 2n ** 60n;
+  for (const part of [[1n, 2n], [3n, 5n], [5n, 4n]]) {
+    await writeAt(cluster, ...part.map((step) => base + step));
+    await evictAll(cluster);
+  }
+  expect(await offsetsAt(cluster, MAX_TIMESTAMP, base + 3n, base + 6n)).toEqual([3, 2, null]);
 });
 
 test("records without a timestamp do not hide the largest one, and age from their upload", async () => {

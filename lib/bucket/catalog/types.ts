@@ -1,5 +1,5 @@
 /** The content of the catalog, and its changes. Manifests store the changes as JSON (docs/internals/disk-format.md). */
-import type { AnchorBatch, Uuid } from "../../protocol/mod.ts";
+import type { AnchorBatch, JsonInt64, Uuid } from "../../protocol/mod.ts";
 import type { AccessRecord } from "../../state/mod.ts";
 import type { Deletion } from "../types.ts";
 
@@ -17,7 +17,7 @@ export interface ChunkSummary {
   /** The time of the first batch with records, or -1. Records without a timestamp count as new. */
   readonly firstMs: number;
   /** The largest timestamp, or -1. */
-  readonly newestMs: number;
+  readonly newestMs: JsonInt64;
   /** The time of the upload, if some records have no timestamp. They age from then on. */
   readonly untimedMs?: number;
   /** The leader epochs in ascending order, each with its first offset. */

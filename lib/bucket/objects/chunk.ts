@@ -7,9 +7,13 @@ import {
   crc32c,
   forEachBatch,
   hasValidCrc,
+  int64FromJson,
+  int64ToJson,
   isControl,
+  type JsonInt64,
   lastOffsetOf,
   leaderEpochOf,
+  maxInt64,
   maxTimestampOf,
   readBatchHeader,
   readInt32,
@@ -26,7 +30,7 @@ const UNCHECKED_BYTES = 21;
 export interface Block {
   bytes: number;
   endOffset: number;
-  newestMs: number;
+  newestMs: JsonInt64;
   /** Covers the first `UNCHECKED_BYTES` of each batch. */
   crc: number;
 }
@@ -59,7 +63,7 @@ export function encodeTrailer(
     const block = blocks.at(-1)!;
     block.bytes += size;
     block.endOffset = lastOffsetOf(batches, at) + 1;
-    block.newestMs = Math.max(block.newestMs, timeOfBatch(batches, at, -1));
+    block.newestMs = int64ToJson(maxInt64(int64FromJson(block.newestMs), maxTimestampOf(batches, at)));
     hasUntimed ||= timeOfBatch(batches, at, Infinity) === Infinity;
     block.crc = crc32c(batches, at, at + UNCHECKED_BYTES, block.crc);
     if (firstMs < 0) firstMs = timeOfBatch(batches, at, Number.MAX_SAFE_INTEGER);
@@ -69,7 +73,7 @@ export function encodeTrailer(
   const trailer = new Uint8Array(json.length + INT32_BYTES);
   trailer.set(json);
   writeInt32(trailer, json.length, json.length);
-  const newestMs = blocks.reduce((max, block) => Math.max(max, block.newestMs), -1);
+  const newestMs = int64ToJson(blocks.map((block) => int64FromJson(block.newestMs)).reduce(maxInt64, -1));
   const times = { firstMs, newestMs, ...hasUntimed && { untimedMs: nowMs } };
   return { trailer, summary: { ...times, epochs, trailerBytes: trailer.length, trailerCrc: crc32c(trailer) } };
 }

@@ -1,4 +1,5 @@
 /** Finds the blocks that have the old records of a partition. Remembers the controller's answers and the trailers of chunks for a while. */
+import { type Int64, int64FromJson } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { RecordsUnavailable } from "../../storage/mod.ts";
 import type { AbortedRange } from "../../storage/types.ts";
@@ -22,7 +23,7 @@ const PAGES_MAX = 8;
 export interface Span extends OffsetRange {
   readonly chunk: IndexedChunk;
   readonly bytes: number;
-  readonly newestMs: number;
+  readonly newestMs: Int64;
   /** Null if the span is the whole chunk. */
   readonly part: { readonly block: Readonly<Block>; readonly position: number; readonly aborted: readonly AbortedRange[] } | null;
 }
@@ -93,9 +94,9 @@ export class ChunkIndex {
 
   /** Returns spans that cover the offsets of the chunk, in order. @throws {RecordsLost} */
   async spansOf(partition: Partition, chunk: IndexedChunk): Promise<readonly Span[]> {
-    const { baseOffset, endOffset, bytes, trailerBytes, newestMs } = chunk;
+    const { baseOffset, endOffset, bytes, trailerBytes } = chunk;
     if (bytes - trailerBytes <= this.#context.limits.blockBytes) {
-      return [{ chunk, from: baseOffset, end: endOffset, bytes, newestMs, part: null }];
+      return [{ chunk, from: baseOffset, end: endOffset, bytes, newestMs: int64FromJson(chunk.newestMs), part: null }];
     }
     const { blocks, aborted } = await this.#trailerOf(partition, chunk);
     const spans: Span[] = [];
@@ -103,7 +104,8 @@ export class ChunkIndex {
     for (const block of blocks) {
       const from = spans.at(-1)?.end ?? baseOffset;
       const end = block === blocks.at(-1) ? endOffset : Math.min(endOffset, block.endOffset);
-      if (end > from) spans.push({ chunk, from, end, bytes: block.bytes, newestMs: block.newestMs, part: { block, position, aborted } });
+      const newestMs = int64FromJson(block.newestMs);
+      if (end > from) spans.push({ chunk, from, end, bytes: block.bytes, newestMs, part: { block, position, aborted } });
       position += block.bytes;
     }
     return spans;

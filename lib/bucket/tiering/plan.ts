@@ -1,5 +1,5 @@
 /** Decides when the tiering of a partition begins and ends, which records have expired, and which may leave the disks. Pure. */
-import { forEachBatch, lastOffsetOf } from "../../protocol/mod.ts";
+import { forEachBatch, int64FromJson, lastOffsetOf } from "../../protocol/mod.ts";
 import type { UploadedLog } from "../../replication/types.ts";
 import { isTiered, type MetadataImage, type PartitionTier, type TierChange } from "../../state/mod.ts";
 import { type Catalog, indexAt } from "../catalog/catalog.ts";
@@ -51,7 +51,7 @@ export function expiryOf(
   for (const chunk of chunks) {
     const { firstMs = Infinity, newestMs = Infinity, untimedMs = -1, isCut } = chunk;
     excess -= recordBytes(chunk);
-    const isKept = excess < 0 && (newestMs >= oldestMs || untimedMs >= oldestMs);
+    const isKept = excess < 0 && (Number(newestMs) >= oldestMs || untimedMs >= oldestMs);
     if (isKept) return { startOffset, partlyExpired: !isCut && firstMs < oldestMs - delayMs ? chunk : null };
     startOffset = chunk.endOffset;
   }
@@ -90,7 +90,7 @@ export function locate(copy: PartitionCopy | undefined, { from, end, sinceMs, is
   for (let at = indexAt(chunks, from); at < chunks.length && (isLargest || found.length < LOCATED_MAX); at++) {
     const chunk = chunks[at]!;
     if (chunk.baseOffset >= end) break;
-    if (isIndexed(chunk) && chunk.newestMs >= sinceMs) found.push(chunk);
+    if (isIndexed(chunk) && Number(chunk.newestMs) >= sinceMs) found.push(chunk);
   }
   const searchesToEnd = isLargest || sinceMs >= 0 && found.length === 0;
   const storedEnd = Math.max(from, copy === undefined ? 0 : endOf(copy));
@@ -101,7 +101,7 @@ export function locate(copy: PartitionCopy | undefined, { from, end, sinceMs, is
   // The latest time of the other chunks may be that of a record outside the range.
   const isWhole = (chunk: Chunk) => !chunk.isCut && chunk.baseOffset >= from && chunk.endOffset <= end;
   const whole = found.filter(isWhole);
-  const latest = whole.reduce((best, chunk) => chunk.newestMs > best!.newestMs ? chunk : best, whole[0]);
+  const latest = whole.reduce((best, chunk) => int64FromJson(chunk.newestMs) > int64FromJson(best!.newestMs) ? chunk : best, whole[0]);
   return found.filter((chunk) => chunk === latest || !isWhole(chunk));
 }
 

@@ -62,14 +62,14 @@ export class RemoteReader implements RemoteLogs {
 
   async search(partition: Partition, search: RemoteSearch): Promise<TimestampOffset | null> {
     const { timestamp, isLargest, deadline } = search;
-    const [sinceMs, end] = [Math.min(Number(timestamp), Number.MAX_SAFE_INTEGER), partition.localStartOffset];
+    const [sinceMs, end] = [Number(timestamp), partition.localStartOffset];
     let best: TimestampOffset | null = null;
     for (let from = partition.logStartOffset; from < end;) {
       const chunks = await this.#within(deadline, this.#index.query(partition, { from, end, sinceMs, isLargest }));
       for (const chunk of chunks) {
         const all = await this.#within(deadline, this.#index.spansOf(partition, chunk));
-        const spans = all.filter((span) => span.end > from && span.newestMs >= sinceMs);
-        for (const span of isLargest ? spans.sort((a, b) => b.newestMs - a.newestMs) : spans) {
+        const spans = all.filter((span) => span.end > from && span.newestMs >= timestamp);
+        for (const span of isLargest ? spans.sort((a, b) => Number(b.newestMs) - Number(a.newestMs)) : spans) {
           if (best !== null && !isBetter(span.newestMs, span.from, best)) continue;
           const found = await this.#searchIn(partition, Math.max(from, span.from), span.end, search);
           if (found !== null && !isLargest) return found;

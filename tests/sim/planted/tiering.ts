@@ -53,7 +53,7 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "retention in the bucket looks at the first record of a chunk",
     "bucket/tiering/plan.ts",
-    "newestMs >= oldestMs",
+    "Number(newestMs) >= oldestMs",
     "firstMs >= oldestMs",
     150,
   ),

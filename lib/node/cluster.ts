@@ -191,6 +191,7 @@ export function followHealth({ storage, controller, membership, server, links, n
   };
   links.replicator.onOutdated = refuse(OUTDATED);
   new Isolation({ io: links.network.context.io, controller, peers: links.raft, onChange: refuse(ISOLATED) });
+  links.receiver.isDiskFull = () => storage.health.state === "full";
   links.receiver.staysOutOfSync = ({ image, settings }) =>
     !image.isr.includes(nodeId) && storage.health.state === "full" && worksWithout(image, nodeId, settings.minInsyncReplicas);
   const follow = (): void => {

@@ -66,6 +66,8 @@ export const Replicate = api(
         epoch: int32,
         /** Whether consumers read from the follower, so that it needs each new high watermark at once. */
         hasConsumers: tagged(0, 6, bool, false),
+        /** Whether the log is tiered and the follower's disk is full, so that the follower takes only a few more records. */
+        isFull: tagged(1, 9, bool, false),
       }),
     },
   }),

@@ -1,6 +1,8 @@
 /** Tiered topics without a local retention, on disks that run short. */
 import { expect, spyOn, test } from "bun:test";
 import { Producer } from "../../lib/connect.ts";
+import { unpooled } from "../../lib/io/mod.ts";
+import { encodeBatch } from "../../lib/protocol/mod.ts";
 import { eventually } from "../crash/cluster/metadata.ts";
 import type { TestCluster } from "../support/cluster.ts";
 import { adminOf, copyAll, useBuckets, write } from "./clusters.ts";
@@ -49,4 +51,30 @@ test("a follower with a full disk refuses more records, learns that its last one
   await cluster.start(2);
   await eventually("the high watermark", async () => partitionOn(cluster, 2).highWatermark === 3 || null);
   await copyAll(cluster, () => partitionOn(cluster, 2).localStartOffset === 3);
+});
+
+test("a needed follower with a full disk stops the producers, so that it has room for the end of a transaction", async () => {
+  await using cluster = await start(3);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers, transactionalId: "t" });
+  // Disks in memory count as full below 32 MiB.
+  const space = { totalBytes: 4_096 * MIB, freeBytes: 30 * MIB };
+  const leader = partitionOn(cluster, 1);
+  const append = () =>
+    leader.append(encodeBatch({ records: [{ key: null, value: Buffer.from(VALUE), timestamp: Date.now() }] }), unpooled, {
+      acks: 1,
+      internal: false,
+    });
+  using _second = spyOn(cluster.disk(2), "space").mockResolvedValue(space);
+  using _third = spyOn(cluster.disk(3), "space").mockResolvedValue(space);
+  await producer.transaction(async (transaction) => {
+    await transaction.send({ topic: "orders", partition: 0, value: "open" });
+    // The followers check their space after 32 of these.
+    for (let count = 0; count < 100 && append().ok; count++) {
+      await eventually("the copies", async () => leader.highWatermark === leader.logEndOffset || null);
+    }
+    expect(append()).toMatchObject({ error: "KAFKA_STORAGE_ERROR" });
+  });
+  await eventually("the marker", async () => leader.lastStableOffset === leader.logEndOffset || null);
+  space.freeBytes = space.totalBytes;
+  await write(cluster, "orders", "last");
 });

@@ -20,6 +20,7 @@ test("FollowerSender lets the next partition read its segments if a waiting one 
     ...{ topicId: ZERO_UUID, partition, isLeader: true, leaderEpoch: 0, localStartOffset: 0, logEndOffset: 0, highWatermark: 0 },
     image: partitionState({ partition }),
     epochAt: () => 0,
+    setFollowerFull() {},
     readRecent: () => null,
     readFromDisk() {
       reads.push(partition);

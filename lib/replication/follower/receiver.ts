@@ -33,6 +33,7 @@ export class ReplicaReceiver implements PurposeHandler {
   readonly #postponed = new Map<IncomingConnection, () => void>();
   /** Returns whether this node must not join the ISR of a partition, even if it has all records. The leader then tries again later. */
   staysOutOfSync: (partition: LocalPartition) => boolean = () => false;
+  isDiskFull: () => boolean = () => false;
 
   /** Registers the receiver with `network`. Must be called before `network.start`. */
   constructor(network: PeerNetwork) {
@@ -71,17 +72,19 @@ export class ReplicaReceiver implements PurposeHandler {
     const { partitions } = decode(Replicate.request, apiVersion, body);
     const results: CopyResult[] = [];
     const hasConsumers: boolean[] = [];
+    const isFull: boolean[] = [];
     let left = partitions.length + 1;
     const done = (): void => {
       if (--left > 0) return;
       const rows = results.map(({ result, endOffset, epoch }, at) => (
-        { result: COPY_RESULTS.indexOf(result), endOffset, epoch, hasConsumers: hasConsumers[at]! }
+        { result: COPY_RESULTS.indexOf(result), endOffset, epoch, hasConsumers: hasConsumers[at]!, isFull: isFull[at]! }
       ));
       connection.respond(Replicate, correlationId, { partitions: rows });
     };
     for (const [at, item] of partitions.entries()) {
       const partition = this.#replicas?.byId(item.topicId, item.partition) ?? null;
       hasConsumers[at] = partition?.hasConsumers ?? false;
+      isFull[at] = partition?.settings.log.localRetention !== undefined && this.isDiskFull();
       // The registration removes an unverified log from the in-sync replicas. Only then may it be emptied, if that is necessary.
       const isBusy = partition === null || partition.isUnverified && !this.#replicas!.isRegistered;
       const copied = results[at] = isBusy ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, bufferRef);

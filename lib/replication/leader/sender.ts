@@ -269,9 +269,9 @@ export class FollowerSender {
             this.#diskReadsSent--;
             this.#allowRead();
           }
-          const { result = 4, endOffset = -1, epoch = -1, hasConsumers = false } = partitions[at] ?? {};
+          const { result = 4, endOffset = -1, epoch = -1, hasConsumers = false, isFull = false } = partitions[at] ?? {};
           followed.hasConsumers = hasConsumers;
-          this.#received(followed, rewinds, logStart, { result: COPY_RESULTS[result] ?? "failed", endOffset, epoch });
+          this.#received(followed, rewinds, logStart, { result: COPY_RESULTS[result] ?? "failed", endOffset, epoch }, isFull);
         }
         this.#schedule();
       },
@@ -363,10 +363,13 @@ export class FollowerSender {
     }
   }
 
-  #received(followed: Followed, rewinds: number, logStart: number, result: CopyResult): void {
+  #received(followed: Followed, rewinds: number, logStart: number, result: CopyResult, isFull: boolean): void {
     const { partition, progress } = followed;
     if (this.#followed.get(partition) !== followed) return;
     if (!progress.received(rewinds, result, partition.localStartOffset, (epoch) => partition.epochEnd(epoch).endOffset, logStart)) return;
+    // Only the next response shows that the follower has space again. An empty log may send no further request.
+    partition.setFollowerFull(this.id, isFull && partition.logEndOffset > 0);
+    if (isFull) progress.sentHighWatermark = -1;
     if (result.result === "copied") {
       this.#slowCheck.progressed(partition);
       this.#events.progressed(partition, this.id, progress);

@@ -4,7 +4,7 @@
  */
 import type { TopicConfig } from "../../config/mod.ts";
 import { type BufferRef, type Deadline, invariant, type Io, unpooled } from "../../io/mod.ts";
-import type { Int64, KafkaErrorName, NodeId, Uuid } from "../../protocol/mod.ts";
+import { effectiveMinInSync, type Int64, type KafkaErrorName, type NodeId, type Uuid } from "../../protocol/mod.ts";
 import {
   baseOffsetOf,
   BATCH_HEADER_BYTES,
@@ -93,6 +93,8 @@ export class LocalPartition implements Partition {
   #acknowledgedEnd = 0;
   readonly #readableBytes: ReadableBytes;
   #settings: TopicConfig;
+  /** The followers of a tiered log that have reported a full disk in this leader epoch. Null if none has. */
+  #fullFollowers: Set<NodeId> | null = null;
   #appendedBytes = 0;
   /** Number of calls of `advanceLogStart` that wait for the disk. */
   #deletingCount = 0;
@@ -262,7 +264,7 @@ export class LocalPartition implements Partition {
   }
 
   #append(records: Uint8Array, bufferRef: BufferRef, options: AppendOptions): AppendResult {
-    const refusal = this.#refusalOf(options.acks ?? -1);
+    const refusal = this.#refusalOf(options.acks ?? -1) ?? this.#refusalForSpace();
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     const nowMs = this.#io.clock.wall();
     const checked = validateProduceBatch(records, this.#settings.batch, { nowMs, ...options });
@@ -275,7 +277,7 @@ export class LocalPartition implements Partition {
   }
 
   appendImported(records: Uint8Array, bufferRef: BufferRef): AppendResult {
-    const refusal = this.#refusalOf(-1);
+    const refusal = this.#refusalOf(-1) ?? this.#refusalForSpace();
     if (refusal !== null) return refused(this, refusal.error, refusal.why);
     invariant(baseOffsetOf(records) === this.logEndOffset, "imported records keep their offsets");
     return this.#write(records, bufferRef, this.#io.clock.wall(), false, -1);
@@ -292,6 +294,16 @@ export class LocalPartition implements Partition {
 
   #refusalOf(acks: -1 | 0 | 1): ReturnType<PartitionState["refusalOf"]> {
     return this.isFilling ? FILLING : this.#state.refusalOf(acks);
+  }
+
+  /** Keeps the last space of a needed follower for transaction markers. Without them, no record could be uploaded and leave its disk. */
+  #refusalForSpace(): ReturnType<PartitionState["refusalOf"]> {
+    const full = this.#fullFollowers;
+    if (full === null) return null;
+    const { replicas, isr } = this.#image;
+    const node = replicas.find((id) => full.has(id));
+    const hasEnough = isr.filter((id) => !full.has(id)).length >= effectiveMinInSync(this.#settings.minInsyncReplicas, this.#image);
+    return node === undefined || hasEnough ? null : { error: "KAFKA_STORAGE_ERROR", why: `the disk of node ${node} is nearly full` };
   }
 
   isInTransaction(producerId: number, producerEpoch: number): boolean {
@@ -493,7 +505,13 @@ export class LocalPartition implements Partition {
 
   /** Forgets what a follower has reported, because the connection to it was lost. */
   followerLost(follower: NodeId): void {
+    this.setFollowerFull(follower, false);
     this.#step({ kind: "followerLost", follower });
+  }
+
+  setFollowerFull(follower: NodeId, isFull: boolean): void {
+    if (isFull) (this.#fullFollowers ??= new Set()).add(follower);
+    else if (this.#fullFollowers?.delete(follower) && this.#fullFollowers.size === 0) this.#fullFollowers = null;
   }
 
   /** Returns whether the high watermark waits for a follower. */
@@ -558,6 +576,7 @@ export class LocalPartition implements Partition {
     if (state.leaderEpoch > this.leaderEpoch) {
       this.#epochStart = this.#log.logEndOffset;
       this.#tiered.forgetUploads();
+      this.#fullFollowers = null;
       this.#deletions.restart(this.#log.logStartOffset);
       // This node may have written records as a follower before. If it leads now, they count for the high watermark, too.
       this.#state.step({ kind: "durable", end: this.#log.durableEndOffset });

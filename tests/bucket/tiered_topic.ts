@@ -23,9 +23,9 @@ export async function writeToBucket(cluster: TestCluster, ...values: readonly st
 }
 
 /** Starts a cluster in which only the bucket has these values. The topic is created at the first start, before any round. */
-export async function startTiered(bucket: TestBucket, values: readonly string[], nodes = 1): Promise<TestCluster> {
+export async function startTiered(bucket: TestBucket, values: readonly string[], nodes = 1, admin = "127.0.0.1:0"): Promise<TestCluster> {
   const configs = new Map([["remote.storage.enable", "true"], ["local.retention.bytes", "0"]]);
-  const cluster = await bucket.start({ "admin.listener": "127.0.0.1:0" }, { nodes, topics: [{ name: "orders", partitions: 1, configs }] });
+  const cluster = await bucket.start({ "admin.listener": admin }, { nodes, topics: [{ name: "orders", partitions: 1, configs }] });
   await writeToBucket(cluster, ...values);
   return cluster;
 }

@@ -14,8 +14,8 @@ const newBucket = useBuckets();
 const ALL = ["0:tea", "1:milk", "2:new tea"];
 
 /** Only the last record is on the disks. */
-async function start(nodes = 1): Promise<TestCluster> {
-  const cluster = await startTiered(newBucket(), ["tea", "milk"], nodes);
+async function start(nodes = 1, admin?: string): Promise<TestCluster> {
+  const cluster = await startTiered(newBucket(), ["tea", "milk"], nodes, admin);
   await write(cluster, "orders", "new tea");
   return cluster;
 }
@@ -99,9 +99,9 @@ test("the lag counts old records, and only their age needs the bucket", async ()
   expect(await offsets()).toMatchObject([{ lag: 3, lagMs: expect.any(Number) }]);
 });
 
-test("a share group gets old records, and skips none while the bucket fails", async () => {
+test.each(["127.0.0.1:0", "none"])("a share group gets old records, and skips none while the bucket fails (--admin %s)", async (admin) => {
   using _clock = useSteadyClock();
-  await using cluster = await start();
+  await using cluster = await start(1, admin);
   await output(cluster, "config set group/workers share.auto.offset.reset=earliest");
   const failed = await whileFailing(() => cli(cluster, "consume orders --share workers --timeout 3s"));
   expect(failed).toMatchObject({ code: 1, out: "", error: expect.stringContaining("bucket") });

@@ -5,7 +5,7 @@ import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
-import { copyAll, deadlineOf, read, useBuckets, write } from "./clusters.ts";
+import { adminOf, copyAll, deadlineOf, read, useBuckets, write } from "./clusters.ts";
 import { cli, output, replicaOn, startTiered, writeToBucket } from "./tiered_topic.ts";
 
 setDefaultTimeout(60_000);
@@ -106,6 +106,25 @@ test.each(["127.0.0.1:0", "none"])("a share group gets old records, and skips no
   const failed = await whileFailing(() => cli(cluster, "consume orders --share workers --timeout 3s"));
   expect(failed).toMatchObject({ code: 1, out: "", error: expect.stringContaining("bucket") });
   expect(await output(cluster, "consume orders --share workers")).toBe("tea\nmilk\nnew tea\n");
+});
+
+test("after an unclean election, a share group gets the old records that have replaced lost ones", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await startTiered(newBucket(), ["tea"], 3);
+  const node = cluster.ids.find((id) => id !== cluster.controllerId)!;
+  await output(cluster, `topic move orders:0 --to ${node} --wait --yes`);
+  await output(cluster, "config set group/workers share.auto.offset.reset=earliest");
+  await write(cluster, "orders", "lost");
+  expect(await output(cluster, "consume orders --share workers --count 2")).toBe("tea\nlost\n");
+  cluster.kill(node);
+  cluster.replaceDisk(node);
+  await cluster.start(node);
+  await using admin = await adminOf(cluster);
+  await admin.electLeaders([{ topic: "orders", partition: 0 }], { isUnclean: true });
+  await write(cluster, "orders", "milk", "sugar");
+  await copyAll(cluster, () => replicaOn(cluster, node).localStartOffset === 3);
+  expect(await admin.listShareGroupOffsets("workers")).toMatchObject([{ lag: 2 }]);
+  expect(await output(cluster, "consume orders --share workers --count 1")).toBe("milk\n");
 });
 
 test("a redrive sends back the dead letters that have left the disks", async () => {

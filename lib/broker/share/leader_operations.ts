@@ -118,14 +118,15 @@ export function leaderOperations(shares: SharePartitions) {
     inspect: nodeOperation(services, INSPECT, async ({ groupId, partitions }) => {
       // After a change of the leader, dead letters would otherwise wait for the next fetch.
       await Promise.all(partitions.filter(({ hasDeadLetters }) => hasDeadLetters).map((id) => shares.open(groupId, id)));
-      const rows = partitions.map((id) => {
+      const rows = partitions.map(async (id) => {
         const partition = led(id);
-        const log = partition
-          ? { startOffset: partition.logStartOffset, endOffset: partition.highWatermark, keptEnd: keptEnd(partition, id.leaderEpoch) }
+        const end = partition ? await keptEnd(services, partition, id.leaderEpoch) : null;
+        const log = partition && end?.ok
+          ? { startOffset: partition.logStartOffset, endOffset: partition.highWatermark, keptEnd: end.value }
           : null;
         return { log, backlog: shares.find(groupId, id)?.backlog() ?? null };
       });
-      return ok({ partitions: rows });
+      return ok({ partitions: await Promise.all(rows) });
     }),
 
     fence: nodeOperation(services, FENCE, ({ writers }) => {

@@ -227,9 +227,9 @@ export class Shares implements ShareGroups {
     for (const interrupt of [...leaders]) interrupt();
   }
 
-  #storedBacklog(groupId: string, stored: StoredWindow, log: { readonly startOffset: number; readonly endOffset: number }): Backlog {
+  #storedBacklog(groupId: string, stored: StoredWindow, log: Readonly<Record<"startOffset" | "endOffset" | "keptEnd", number>>): Backlog {
     const { clock } = this.#services.io;
-    const window = new DeliveryWindow(windowBelow(stored, log.endOffset));
+    const window = new DeliveryWindow(windowBelow(stored, Math.min(log.endOffset, log.keptEnd)));
     window.update(log.startOffset, this.configOf(groupId), { mono: clock.mono(), wall: clock.wall() });
     return window.backlog(log.endOffset);
   }

@@ -52,7 +52,7 @@ export class SharePartition {
   readonly position: OpenPosition;
   readonly window: DeliveryWindow;
   isClosed = false;
-  /** Leader epoch of the last record that the window has reached. */
+  /** Leader epoch of the last record that the window has reached, or -1. */
   lastEpoch = -1;
   /** Estimate from the latest read. */
   bytesPerRecord = 256;
@@ -193,7 +193,9 @@ export class SharePartition {
     if (!this.refresh()) return;
     const { window, now } = this;
     this.#count(window.lockedCount + window.waitingCount);
-    this.lastEpoch = this.partition.epochAt(window.endOffset - 1);
+    // The disk may lack the epoch of a record that is only in the bucket. No election loses such a record.
+    const isInBucket = window.endOffset > this.partition.logStartOffset && window.endOffset <= this.partition.localStartOffset;
+    this.lastEpoch = isInBucket ? -1 : this.partition.epochAt(window.endOffset - 1);
     this.#writer.flush();
     if (window.deadCount > 0 && !this.#isWritingDeadLetters) this.#startDeadLetters();
     const [oldest] = this.#waiters;

@@ -4,7 +4,8 @@ import { randomUuid } from "../../controller/mod.ts";
 import type { Uuid } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { refused, type Row } from "../../state/mod.ts";
-import { decodeWindow, noDeliveries, windowBelow } from "../../state/share/mod.ts";
+import { decodeWindow, noDeliveries, type StoredWindow, windowBelow } from "../../state/share/mod.ts";
+import { kafkaErrorOf } from "../error_mapping.ts";
 import { type Leadership, leadershipOf } from "../operations/leadership.ts";
 import type { Services } from "../services.ts";
 import { keyOf } from "./node_operation.ts";
@@ -15,14 +16,23 @@ import type { PartitionId } from "./types.ts";
 /** Estimated memory of a share partition, and of an unfinished record that has a range of its own. */
 const PARTITION_BYTES = 8 * 1024;
 const RECORD_BYTES = 100;
+const EPOCH_MS = 2_000;
 
 const NOT_LED = refused(NOT_LEADER.error, NOT_LEADER.message!);
 const shareKey = (groupId: string, id: PartitionId): string => `${keyOf(id)}/${groupId}`;
 
 /** Returns the offset up to which a window of this leader epoch is valid. After an election that has lost records, their offsets belong to new ones. */
-export function keptEnd(partition: Partition, leaderEpoch: number): number {
-  const { endOffset } = partition.epochEnd(leaderEpoch);
-  return endOffset === -1 ? partition.logEndOffset : endOffset;
+export async function keptEnd({ io, controller }: Services, partition: Partition, leaderEpoch: number): Promise<Row<number>> {
+  const uncleanEpoch = controller.image.topicById(partition.topicId)?.partitions[partition.partition]?.uncleanEpoch ?? 0;
+  try {
+    // The new records may have left the disk. Without an unclean election, workers must not depend on the bucket.
+    const { endOffset } = uncleanEpoch > leaderEpoch
+      ? await partition.findEpochEnd(leaderEpoch, io.deadlines.in("share.epoch", EPOCH_MS))
+      : partition.epochEnd(leaderEpoch);
+    return { ok: true, value: endOffset === -1 ? partition.logEndOffset : endOffset };
+  } catch (error) {
+    return refused(kafkaErrorOf(error, "fetch"), (error as Error).message);
+  }
 }
 
 export class SharePartitions implements ShareNode {
@@ -84,7 +94,7 @@ export class SharePartitions implements ShareNode {
 
   async #load(key: string, leadership: Leadership, position: OpenPosition): Promise<Row<SharePartition>> {
     let isWanted = false;
-    const opened = await this.store.open(position).finally(() => {
+    const opened = await this.#openWindow(leadership.partition, position).finally(() => {
       isWanted = this.#opening.get(key)?.writer === position.writer;
       if (isWanted) this.#opening.delete(key);
     });
@@ -92,13 +102,21 @@ export class SharePartitions implements ShareNode {
     const { partition, leaderEpoch } = leadership;
     // Another fetch may have begun to open the position since `#opening` was cleared.
     if (!isWanted || this.#opening.has(key) || !partition.isLeader || partition.leaderEpoch !== leaderEpoch) return NOT_LED;
-    const stored = decodeWindow(opened.value.window);
-    const window = windowBelow(stored, keptEnd(partition, stored.leaderEpoch));
+    const { stored, window } = opened.value;
     const share = new SharePartition(this, leadership, position, window);
     if (window !== stored) share.window.revision++;
     this.#open.set(key, share);
     share.changed();
     return { ok: true, value: share };
+  }
+
+  /** Returns the stored window, and the part of it that is still valid. */
+  async #openWindow(partition: Partition, position: OpenPosition): Promise<Row<Record<"stored" | "window", StoredWindow>>> {
+    const opened = await this.store.open(position);
+    if (!opened.ok) return opened;
+    const stored = decodeWindow(opened.value.window);
+    const end = await keptEnd(this.services, partition, stored.leaderEpoch);
+    return end.ok ? { ok: true, value: { stored, window: windowBelow(stored, end.value) } } : end;
   }
 
   #makeRoom(): boolean {

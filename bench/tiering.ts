@@ -87,19 +87,24 @@ async function hotLatencies(broker: Rival) {
   return { produce: await client.produce(load), fetch: await send(broker, await frameFile([frame]), 1_000, 1) };
 }
 
+/** A second broker shows how much of the delay comes from the machine, whose processors and disk also serve SeaweedFS and the consumer. */
 async function printHarm(broker: Rival): Promise<void> {
-  await cli(broker, "topic", "create", "hot", "--partitions", "1");
+  const bystander = await startBarnabas();
+  for (const one of [broker, bystander]) await cli(one, "topic", "create", "hot", "--partitions", "1");
   await write(broker, "local", TOPICS.wide, RUN_RECORDS, ["bucket.enable=false"]);
-  const alone = await hotLatencies(broker);
-  for (const [topic, source] of [["wide", "bucket"], ["local", "disk"]] as const) {
-    const measuring = hotLatencies(broker);
-    while (Bun.peek.status(measuring) === "pending") await client.consume(broker.bootstrap, topic, TOPICS.wide, RUN_RECORDS);
-    const beside = await measuring;
-    const figures = (["produce", "fetch"] as const).flatMap((api) =>
-      (["p50", "p99"] as const).map((rank) => duration(`${api}, ${rank}`, beside[api][rank], alone[api][rank], null))
-    );
-    printTable(`Recent records while a consumer reads from the ${source} at full speed, and without it`, figures);
+  for (const [measured, which] of [[broker, "the same"], [bystander, "another"]] as const) {
+    const alone = await hotLatencies(measured);
+    for (const [topic, source] of [["wide", "bucket"], ["local", "disk"]] as const) {
+      const measuring = hotLatencies(measured);
+      while (Bun.peek.status(measuring) === "pending") await client.consume(broker.bootstrap, topic, TOPICS.wide, RUN_RECORDS);
+      const beside = await measuring;
+      const figures = (["produce", "fetch"] as const).flatMap((api) =>
+        (["p50", "p99"] as const).map((rank) => duration(`${api}, ${rank}`, beside[api][rank], alone[api][rank], null))
+      );
+      printTable(`Recent records of ${which} broker while a consumer reads from the ${source} at full speed, and without it`, figures);
+    }
   }
+  await bystander.stop();
 }
 
 /** Two nodes join, and each gets a replica of all partitions. */

@@ -107,6 +107,7 @@ export class BucketRun {
     if (![...this.#store.objects.keys()].some((key) => key.startsWith("manifests/"))) {
       first.heal();
       this.#store.heal();
+      if (this.#hasTiers) this.#store.mend();
       this.#until("The first copy", () => first.claim > 0);
     }
     if (this.#is("rescues")) return this.#rescue(first);

@@ -82,6 +82,9 @@ export class OperatorRequests {
       );
     }
     const { topicId } = found;
+    if (removal === undefined && !this.#writer.hasWritten(topicId)) {
+      throw new Refused(refused("BROKER_NOT_AVAILABLE", `${cannot} now: try again later. The bucket has not stored it yet`));
+    }
     const versions = [found, ...deletions.map(({ metadata }) => metadata).filter((one) => one.topicId === topicId)];
     const takesAll = withDeletedRecords || controller.image.topicById(topicId) !== null;
     const hadRecords = takesAll && deletions.some(({ metadata, kind }) => metadata.topicId === topicId && kind === "records");

@@ -3,7 +3,7 @@ import { type Deadline, nextTurn } from "../../io/mod.ts";
 import { baseOffsetOf, type KafkaErrorName, OFFSETS_TOPIC } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { manifestOfPack } from "../catalog/types.ts";
-import { type Context, log, PACKS_IN_MEMORY } from "../context.ts";
+import { atController, type Context, log, PACKS_IN_MEMORY, STEP_MS } from "../context.ts";
 import { BucketUnusable, problemOf, SKIP_ADVICE, StepFailed } from "../errors.ts";
 import type { FillFailure, FillPiece, RequestOf } from "../messages.ts";
 import { decodeChunk } from "../objects/chunk.ts";
@@ -36,6 +36,8 @@ export async function fill(
     if (!skipsDamaged) throw new BucketUnusable(`${damage}. ${SKIP_ADVICE}`);
     log("error", "The restore leaves out records", { damage });
     report(piece, "skipped", damage);
+    // If the topic becomes tiered, its readers must not meet this pack again.
+    void atController(context, "damaged", { pack: piece.chunk!.pack }, STEP_MS);
     return NOTHING;
   };
   for await (const [pieces, contentOf] of readingAhead(steps, PACKS_IN_MEMORY, (pieces) => download(context, pieces))) {

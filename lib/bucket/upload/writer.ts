@@ -100,9 +100,14 @@ export class Writer {
     this.#givenUp.set(topicId, GIVE_UP_ROUNDS);
   }
 
+  /** Returns whether the manifest of the latest round has the topic. The catalog may have it earlier. */
+  hasWritten(topicId: Uuid): boolean {
+    return this.#writtenTopics.has(topicId);
+  }
+
   /** Gives a restored topic the chunks of another one, without a download. Returns whether a manifest has them. */
   adopt(topicId: Uuid, sources: readonly PartitionSource[]): boolean {
-    if (this.#writtenTopics.has(topicId)) return true;
+    if (this.hasWritten(topicId)) return true;
     if (!this.#adoptions.has(topicId)) void this.loop.wake();
     this.#adoptions.set(topicId, sources);
     return false;

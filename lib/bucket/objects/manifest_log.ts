@@ -24,7 +24,8 @@ export class ManifestLog {
     this.#store = store;
     this.#author = author;
     this.#lastNumber = lastNumber;
-    this.#isContinuous = damaged === null && lastNumber > 0;
+    // The latest snapshot may have vanished while it was loaded. The next manifest must not build on an older one, which can expire.
+    this.#isContinuous = damaged === null && catalog.header?.number === lastNumber;
   }
 
   /** The highest number that this writer has written or seen. */

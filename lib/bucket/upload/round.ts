@@ -172,16 +172,19 @@ export class Round {
   #checkHistory(logs: Logs): void {
     const { mayLackChunks, givenUp, lacking } = this.#options;
     let problem: string | null = null;
-    for (const { topicId, name, tiers = [], restore } of this.#context.services.controller.image.topics.values()) {
+    const { image } = this.#context.services.controller;
+    for (const { topicId, name, tiers = [], restore } of image.topics.values()) {
       for (const [partition, tier] of givenUp.has(topicId) || restore?.source ? [] : tiers) {
         const [log, copy] = [logs.byKey.get(keyOf({ topicId, partition })), this.#draft.catalog.copyOf({ topicId, partition })];
         const end = Math.max(copy === undefined ? 0 : endOf(copy), tier.startOffset);
-        const mayLack = log === undefined ? mayLackChunks : log.localStartOffset > end;
-        if (!isTiered(tier) || !mayLack) continue;
+        const hasGap = log !== undefined && log.localStartOffset > end;
+        // An unclean leader does not know which records the other replicas have evicted.
+        const mayHaveGap = mayLackChunks && (log === undefined || isUnchecked(image, log));
+        if (!isTiered(tier) || !hasGap && !mayHaveGap) continue;
         lacking.add(topicId);
-        problem ??= log === undefined
-          ? `may lack old records of "${name}-${partition}", which has no working leader`
-          : `lacks the offsets ${end} to ${log.localStartOffset - 1} of "${name}-${partition}", which have left the disks`;
+        problem ??= hasGap
+          ? `lacks the offsets ${end} to ${log.localStartOffset - 1} of "${name}-${partition}", which have left the disks`
+          : `may lack old records of "${name}-${partition}", which has no working leader`;
       }
     }
     if (problem !== null) throw new StepFailed(`Nothing is written to the bucket, because it ${problem}. ${LOST_ADVICE}`);

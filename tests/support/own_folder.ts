@@ -6,6 +6,8 @@ import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+const EXIT_POLLS_MAX = 1_000;
+
 const folders = new Set<string>();
 
 /** Creates a folder. Remove it with `removeFolder` in `afterEach` or `afterAll`: a `finally` block does not run after a timeout. */
@@ -18,7 +20,11 @@ export function ownFolder(prefix: string): string {
 
 export function removeFolder(folder: string): void {
   // A process may end between the listing and the signal, for example because its parent was killed.
-  for (const pid of processesIn(folder)) orElse(() => process.kill(pid, "SIGKILL"), true);
+  const pids = processesIn(folder);
+  for (const pid of pids) orElse(() => process.kill(pid, "SIGKILL"), true);
+  // On a busy machine, the signal takes effect a moment later.
+  const isRunning = (pid: number) => targetOf(`/proc/${pid}/cwd`) !== "";
+  for (let polls = 0; polls < EXIT_POLLS_MAX && pids.some(isRunning); polls++) Bun.sleepSync(1);
   for (const mounted of mountsIn(folder)) {
     // Lazy unmount, because killed processes may still be exiting.
     const { exitCode, stderr } = Bun.spawnSync(["umount", "-l", mounted]);

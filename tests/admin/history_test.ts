@@ -134,6 +134,17 @@ test("the history of a group has its lag and both rates", async () => {
   expect(points.some(({ producedPerSecond }: { producedPerSecond: number }) => producedPerSecond > 0)).toBe(true);
 });
 
+test("the throughput of a topic comes from its leader, and covers only the last minute", async () => {
+  await call("POST", "/topics/tea/records", { records: [{ value: "c" }] });
+  const { bytesInPerSecond, recordsInPerSecond } = await get("/topics/tea/throughput");
+  expect(recordsInPerSecond).toBeGreaterThan(0);
+  expect(bytesInPerSecond).toBeGreaterThan(recordsInPerSecond);
+  const idle = { bytesInPerSecond: 0, recordsInPerSecond: 0, missingNodes: [] };
+  expect(await get("/topics/milk/throughput")).toEqual(idle);
+  for (let step = 0; step < 6; step++) await cluster.node(3).history.sample();
+  expect(await get("/topics/tea/throughput")).toEqual(idle);
+});
+
 test.each(["classic", "consumer"] as const)("a group of the protocol %s is listed before its first commit", async (groupProtocol) => {
   const { bootstrapServers } = cluster;
   const options = { groupId: `new-${groupProtocol}`, groupProtocol, autoOffsetReset: "earliest", autoCommitIntervalMs: null } as const;

@@ -2,7 +2,7 @@
  * Samples a node's traffic, latency, disk use and consumer lag, and keeps the last hour in memory. Runs from the start of the node, so it
  * must not import large libraries. Source: docs/decisions/54_history.md.
  */
-import type { KafkaServer } from "../../broker/mod.ts";
+import type { KafkaServer, Traffic } from "../../broker/mod.ts";
 import { stopIfBroken, type Timer } from "../../io/mod.ts";
 import type { RegistryServices } from "../../registry/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
@@ -12,6 +12,9 @@ import { DiskSpace } from "../metrics/disk_space.ts";
 import { LagHistory } from "./lag_history.ts";
 import { combined, type Counts, KEPT_MS, type Sample, STEP_MS } from "./samples.ts";
 
+/** Number of steps over which the throughput of a topic is averaged. */
+const TOPIC_STEPS = 6;
+
 export class History {
   readonly services: RegistryServices;
   readonly recordTimes: RecordTimes;
@@ -19,6 +22,8 @@ export class History {
   readonly #disk: DiskSpace;
   readonly #startedAtMs: number;
   readonly #samples: Sample[] = [];
+  /** Oldest first. The last step is still counting. */
+  readonly #topicSteps: { readonly beganAt: number; readonly produced: ReturnType<Traffic["countByTopic"]> }[] = [];
   /** Null unless the history is recording. */
   #recording: { readonly server: KafkaServer; totals: Counts; timer: Timer } | null = null;
 
@@ -32,6 +37,7 @@ export class History {
 
   start(server: KafkaServer): void {
     this.#recording = { server, totals: this.#totals(server), timer: this.#schedule() };
+    this.#beginTopicStep();
   }
 
   stop(): void {
@@ -46,15 +52,30 @@ export class History {
     return { version: VERSION, startedAtMs: this.#startedAtMs, disk, samples: this.#samples };
   }
 
+  /** Returns the rates at which clients have written to a topic on this node, in about the last minute. */
+  throughputOf(topicId: string): { readonly bytesInPerSecond: number; readonly recordsInPerSecond: number } {
+    const now = this.services.io.clock.mono();
+    const seconds = Math.max(1, (now - (this.#topicSteps[0]?.beganAt ?? now)) / 1_000);
+    const total = (unit: "bytes" | "records") =>
+      this.#topicSteps.reduce((sum, { produced }) => sum + (produced.get(topicId)?.[unit] ?? 0), 0);
+    return { bytesInPerSecond: total("bytes") / seconds, recordsInPerSecond: total("records") / seconds };
+  }
+
   async sample(): Promise<void> {
     const recording = this.#recording;
     if (recording === null) return;
     const totals = this.#totals(recording.server);
     const sample = { ...combined(totals, recording.totals, -1), atMs: this.services.io.clock.wall(), logBytes: this.#logBytes() };
     recording.totals = totals;
+    this.#beginTopicStep();
     const freeBytes = (await this.#disk.look())?.usableBytes ?? null;
     if (this.#samples.push({ ...sample, freeBytes }) > KEPT_MS / STEP_MS) this.#samples.shift();
     if (this.#recording !== null) await this.lags.sample();
+  }
+
+  #beginTopicStep(): void {
+    const { io, traffic } = this.services;
+    if (this.#topicSteps.push({ beganAt: io.clock.mono(), produced: traffic.countByTopic() }) > TOPIC_STEPS) this.#topicSteps.shift();
   }
 
   /** Samples at multiples of the step, so that the samples of all nodes have the same times. */

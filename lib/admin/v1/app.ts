@@ -33,7 +33,7 @@ import { faultParts, faultRoutes, FAULTS_TAG } from "./routes/faults.ts";
 import { groupHistories, groupLagRoutes, groupLags } from "./routes/group_lags.ts";
 import { groupRoutes } from "./routes/groups.ts";
 import { hangingTransactionRoutes, openTransactions } from "./routes/hanging_transactions.ts";
-import { historyRoutes, nodeReports } from "./routes/history.ts";
+import { historyRoutes, nodeReports, topicThroughputs } from "./routes/history.ts";
 import { leaderRoutes } from "./routes/leaders.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { moveRoutes } from "./routes/moves.ts";
@@ -150,7 +150,7 @@ export function forwardedApp(history: History, logs: AdminContext["logs"]): App 
   groupRoutes(api, history);
   groupLagRoutes(api, history);
   queueRoutes(api, history);
-  for (const query of [nodeReports, groupLags, localQueues, deadLetterProblems, groupHistories, openTransactions]) {
+  for (const query of [nodeReports, topicThroughputs, groupLags, localQueues, deadLetterProblems, groupHistories, openTransactions]) {
     query.serve(api, history);
   }
   logRoutes(api, { services, logs });

@@ -74,6 +74,7 @@ export type ResetResult = Json<typeof groups.ResetResult>;
 export type DeletedOffsets = Json<typeof groups.DeletedOffsets>;
 export type HangingTransactions = Json<typeof hangingTransactions.HangingTransactions>;
 export type ClusterHistory = Json<typeof history.ClusterHistory>;
+export type TopicThroughput = Json<typeof history.TopicThroughput>;
 export type UnderReplicatedPage = Json<typeof leaders.UnderReplicatedPage>;
 export type Elections = Json<typeof leaders.Elections>;
 export type Logs = Json<typeof logs.Logs>;

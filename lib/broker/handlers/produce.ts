@@ -168,8 +168,8 @@ function appendTopic(
       currentLeader: NO_LEADER,
     };
     rows[at] = row;
-    services.traffic.bytesIn += records!.byteLength;
-    if (result.baseOffset >= 0) services.traffic.recordsIn += result.lastOffset - result.baseOffset + 1;
+    const recordCount = result.baseOffset < 0 ? 0 : result.lastOffset - result.baseOffset + 1;
+    services.traffic.addProduced(partition!.topicId, records!.byteLength, recordCount);
     if (acks === 0) context.unansweredAppends.add(partition!, result.lastOffset, until);
     else pending.waitFor(row, topic, partition!, result.lastOffset, acks, until);
   }

@@ -37,7 +37,7 @@ export const importRecords = handler({
     if (endBefore === offset && records.length > 0) {
       const appended = partition.appendImported(records, bufferRef);
       if (!appended.ok) return outcome(appended.error, appended.message);
-      services.traffic.bytesIn += records.length;
+      services.traffic.addProduced(partition.topicId, records.length, partition.logEndOffset - endBefore);
     }
     const end = partition.logEndOffset;
     const until = narrow(deadline, "import.acknowledge", services.io.clock.mono(), Math.max(0, timeoutMs));

@@ -1,11 +1,12 @@
-/** Shows the last hour of traffic, latency and disk use of all nodes. */
+/** Shows the last hour of traffic, latency and disk use of all nodes, and the throughput of a topic. */
 import { z } from "@hono/zod-openapi";
 import type { History } from "../../history/history.ts";
 import { atTimes, KEPT_MS, type Sample, seriesOf, STEP_MS } from "../../history/samples.ts";
-import { onCluster } from "../access.ts";
+import { onCluster, onTopic } from "../access.ts";
 import { missingNodes, NodeQuery } from "../every_node.ts";
 import type { Api } from "../operation.ts";
-import { count, field, text } from "../params.ts";
+import { count, field, text, topicName } from "../params.ts";
+import { topicNamed } from "../topic_schemas.ts";
 
 /** Time after the end of a step in which all nodes take their sample. */
 const SAMPLING_MS = 1_000;
@@ -48,6 +49,14 @@ export const ClusterHistory = z.object({
   missingNodes,
 }).openapi("History");
 
+export const TopicThroughput = z.object({
+  bytesInPerSecond: field(z.number(), "Size of the batches that clients have produced", 2048),
+  recordsInPerSecond: field(z.number(), "Records that clients have produced", 12.5),
+  missingNodes,
+}).openapi("TopicThroughput");
+
+export const topicThroughputs = new NodeQuery("topic-throughput", (node, topicId: string) => node.throughputOf(topicId));
+
 export const nodeReports = new NodeQuery("history", (node, _: null) => node.report());
 
 export function historyRoutes(api: Api, history: History): void {
@@ -80,5 +89,24 @@ export function historyRoutes(api: Api, history: History): void {
       return { id, version, startedAtMs, disk, series: seriesOf([steps[at]!]) };
     });
     return { status: 200, body: { timesMs, cluster: seriesOf(steps), nodes, missingNodes } };
+  });
+
+  api.add({
+    method: "get",
+    path: "/v1/topics/{topic}/throughput",
+    id: "getTopicThroughput",
+    tag: "topics",
+    summary: "Show the throughput of a topic",
+    description: "The average of about the last minute, on all nodes that respond.",
+    params: { topic: topicName },
+    access: [onTopic("describe")],
+    answer: TopicThroughput,
+    answers: { 200: "The throughput, also if nodes are missing" },
+    problems: [404],
+  }, async ({ params, ...call }) => {
+    const { answers, missingNodes } = await topicThroughputs.ask(history, topicNamed(params.topic, history.services).topicId, call);
+    const total = (rate: "bytesInPerSecond" | "recordsInPerSecond") => [...answers.values()].reduce((sum, node) => sum + node[rate], 0);
+    const rates = { bytesInPerSecond: total("bytesInPerSecond"), recordsInPerSecond: total("recordsInPerSecond") };
+    return { status: 200, body: { ...rates, missingNodes } };
   });
 }

@@ -1,6 +1,6 @@
 /** The changes of a group: reset offsets, delete offsets, delete the group. */
 import { useState } from "preact/hooks";
-import { api, DialogButton, FormDialog, href, isReadOnly, may, navigate, plural, Select } from "../ui/mod.ts";
+import { ActionMenu, api, DialogButton, FormDialog, href, isReadOnly, may, type MenuItem, navigate, plural, Select } from "../ui/mod.ts";
 import { ResetDialog } from "./reset.tsx";
 import { StopFirst } from "./stop_first.tsx";
 import type { Group } from "./types.ts";
@@ -16,6 +16,20 @@ export function GroupActions({ group }: { readonly group: Group }) {
   const all = [...new Set(group.offsets.map(({ topic }) => topic))];
   const topics = all.filter((topic) => may("read", "topic", topic));
   const mayDelete = may("delete", "group", group.groupId);
+  const deletions: readonly MenuItem[] = [
+    {
+      label: "Delete offsets",
+      isOffered: mayDelete && topics.length > 0,
+      isDestructive: true,
+      dialog: (close) => <DeleteOffsets group={group} topics={topics} onClose={close} />,
+    },
+    {
+      label: "Delete group",
+      isOffered: mayDelete,
+      isDestructive: true,
+      dialog: (close) => <DeleteGroup group={group} topics={all} onClose={close} />,
+    },
+  ];
   return (
     <>
       {topics.length > 0 && !isReadOnly.value && may("read", "group", group.groupId) && (
@@ -23,14 +37,7 @@ export function GroupActions({ group }: { readonly group: Group }) {
           Replay or skip
         </DialogButton>
       )}
-      {topics.length > 0 && mayDelete && (
-        <DialogButton dialog={(close) => <DeleteOffsets group={group} topics={topics} onClose={close} />}>Delete offsets</DialogButton>
-      )}
-      {mayDelete && (
-        <DialogButton kind="danger" dialog={(close) => <DeleteGroup group={group} topics={all} onClose={close} />}>
-          Delete group
-        </DialogButton>
-      )}
+      <ActionMenu items={deletions} />
     </>
   );
 }

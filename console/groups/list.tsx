@@ -14,6 +14,7 @@ import {
   Notice,
   param,
   plural,
+  type Query,
   type Responses,
   SearchBox,
   Table,
@@ -63,12 +64,14 @@ const COLUMNS: readonly Column<GroupLag>[] = [
   ...LAG_COLUMNS,
 ];
 
+export async function loadGroups(query: Query, signal: AbortSignal) {
+  const pages = await apiPages<Responses.GroupLagPage>(["group-lags"], { query: { ...query, limit: PAGE_ROWS }, signal });
+  return { groups: pages.flatMap(({ groups }) => groups), isComplete: pages.every(({ complete }) => complete) };
+}
+
 /** @param topic shows only the groups of this topic, with their lag in it. */
 export function GroupList({ topic }: { readonly topic?: string }) {
-  const loaded = useData(async (signal) => {
-    const pages = await apiPages<Responses.GroupLagPage>(["group-lags"], { query: { topic, limit: PAGE_ROWS }, signal });
-    return { groups: pages.flatMap(({ groups }) => groups), isComplete: pages.every(({ complete }) => complete) };
-  }, [topic]);
+  const loaded = useData((signal) => loadGroups({ topic }, signal), [topic]);
   const search = param("q").toLowerCase();
   const rows = useMemo(
     () =>

@@ -1,15 +1,16 @@
 /** Changes of a topic: add partitions, delete records, delete the topic. */
 import { useState } from "preact/hooks";
 import {
+  ActionMenu,
   api,
   apiAll,
   Confirm,
-  DialogButton,
   formatBytes,
   FormDialog,
   href,
   may,
   me,
+  type MenuItem,
   navigate,
   Notice,
   plural,
@@ -26,21 +27,18 @@ interface Props {
 }
 
 export function TopicActions({ topic }: { readonly topic: Topic }) {
-  const mayDelete = may("delete", "topic", topic.name);
-  return (
-    <>
-      {may("alter", "topic", topic.name) && (
-        <DialogButton dialog={(close) => <AddPartitions topic={topic} onClose={close} />}>Add partitions</DialogButton>
-      )}
-      {may("alter", "cluster") && (
-        <DialogButton dialog={(close) => <SetReplicas topic={topic} onClose={close} />}>Change replicas</DialogButton>
-      )}
-      {mayDelete && <DialogButton dialog={(close) => <DeleteRecords topic={topic} onClose={close} />}>Delete records</DialogButton>}
-      {mayDelete && (
-        <DialogButton kind="danger" dialog={(close) => <DeleteTopic topic={topic} onClose={close} />}>Delete topic</DialogButton>
-      )}
-    </>
-  );
+  const deletion = { isOffered: may("delete", "topic", topic.name), isDestructive: true };
+  const items: readonly MenuItem[] = [
+    {
+      label: "Add partitions",
+      isOffered: may("alter", "topic", topic.name),
+      dialog: (close) => <AddPartitions topic={topic} onClose={close} />,
+    },
+    { label: "Change replicas", isOffered: may("alter", "cluster"), dialog: (close) => <SetReplicas topic={topic} onClose={close} /> },
+    { label: "Delete records", ...deletion, dialog: (close) => <DeleteRecords topic={topic} onClose={close} /> },
+    { label: "Delete topic", ...deletion, dialog: (close) => <DeleteTopic topic={topic} onClose={close} /> },
+  ];
+  return <ActionMenu items={items} />;
 }
 
 function AddPartitions({ topic: { name, partitionCount }, onClose }: Props) {

@@ -1,6 +1,21 @@
 /** Moves of a topic's partitions: their progress, and the dialogs that start and cancel them. */
 import { useState } from "preact/hooks";
-import { api, Confirm, DialogButton, formatBytes, FormDialog, may, Notice, plural, type Responses, TextField, useData } from "../ui/mod.ts";
+import {
+  api,
+  Await,
+  Checkbox,
+  Confirm,
+  DialogButton,
+  formatBytes,
+  FormDialog,
+  may,
+  Notice,
+  plural,
+  type Responses,
+  Select,
+  TextField,
+  useData,
+} from "../ui/mod.ts";
 import type { Partition, Topic } from "./model.ts";
 
 const REFRESH_MS = 1_000;
@@ -60,27 +75,41 @@ export function MovePartition(
     readonly onClose: () => void;
   },
 ) {
-  const [nodes, setNodes] = useState(logs.map(({ node }) => node).filter((node) => !removingReplicas.includes(node)).join(", "));
-  const replicas = nodes.match(/\d+/g)?.map(Number) ?? [];
+  const cluster = useData((signal) => api<Responses.Cluster>("GET", ["cluster"], { signal }), []);
+  const current = logs.map(({ node }) => node).filter((node) => !removingReplicas.includes(node));
+  const [replicas, setReplicas] = useState(current);
+  const without = (id: number) => replicas.filter((node) => node !== id);
   const submit = async () => {
     await change("POST", ["moves"], { body: { moves: [{ topic, partition, replicas }] } });
     return `Moving partition ${partition}`;
   };
+  const canSubmit = replicas.length > 0 && replicas.join() !== current.join();
   return (
-    <FormDialog
-      title={`Move partition ${partition}`}
-      action="Move"
-      canSubmit={/^[\d\s,]*\d[\s,]*$/.test(nodes)}
-      onSubmit={submit}
-      onClose={onClose}
-    >
-      <TextField
-        label="Nodes"
-        required
-        value={nodes}
-        onChange={setNodes}
-        hint="Ids, separated by commas. The first node is the preferred leader."
+    <FormDialog title={`Move partition ${partition}`} action="Move" canSubmit={canSubmit} onSubmit={submit} onClose={onClose}>
+      <fieldset class="node-choice">
+        <legend>Nodes with a replica</legend>
+        <Await loaded={cluster}>
+          {({ brokers }) =>
+            brokers.map((broker) => (
+              <Checkbox
+                key={broker.id}
+                label={nodeLabel(broker)}
+                value={replicas.includes(broker.id)}
+                onChange={(isOn) => setReplicas(isOn ? [...replicas, broker.id] : without(broker.id))}
+              />
+            ))}
+        </Await>
+        <p class="hint">The partition has {plural(current.length, "replica")}, and will have {replicas.length}.</p>
+      </fieldset>
+      <Select
+        label="Preferred leader"
+        options={replicas.toSorted((a, b) => a - b).map((id) => [String(id), `Node ${id}`])}
+        value={String(replicas[0])}
+        onChange={(id) => setReplicas([Number(id), ...without(Number(id))])}
       />
     </FormDialog>
   );
 }
+
+const nodeLabel = ({ id, rack, fenced, replicaCount }: Responses.Broker): string =>
+  [`Node ${id}`, rack && `rack ${rack}`, `holds ${plural(replicaCount, "replica")}`, fenced && "offline"].filter(Boolean).join(" · ");

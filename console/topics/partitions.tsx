@@ -78,7 +78,7 @@ const TIERED_COLUMNS: typeof COLUMNS = [
   figure("Total size", 100, ({ totalSizeBytes }) => totalSizeBytes, formatBytes),
 ];
 
-export function Partitions({ topic: { name, partitions } }: { readonly topic: Topic }) {
+export function Partitions({ topic: { name, topicId, partitions } }: { readonly topic: Topic }) {
   const unknownCount = partitions.filter(({ highWatermark }) => highWatermark === null).length;
   const opened = partitions.find(({ partition }) => String(partition) === param("replicas"));
   return (
@@ -97,6 +97,9 @@ export function Partitions({ topic: { name, partitions } }: { readonly topic: To
         onRowClick={({ partition }) => setParams({ replicas: partition })}
         empty={null}
       />
+      <p class="hint">
+        Topic id <span class="mono">{topicId}</span>
+      </p>
       {opened && <Replicas topic={name} partition={opened} />}
     </>
   );

@@ -3,12 +3,13 @@ import type { ComponentChildren } from "preact";
 import { GroupList } from "../groups/list.tsx";
 import { Records } from "../records/records.tsx";
 import { TopicSettings } from "../settings/settings.tsx";
-import { Await, Badge, Facts, formatBytes, formatCount, href, may, Page, Tabs, useData } from "../ui/mod.ts";
+import { Await, Badge, href, may, Page, Tabs, useData } from "../ui/mod.ts";
 import { TopicActions } from "./actions.tsx";
 import { Health } from "./health.tsx";
-import { isTiered, loadTopic, type Topic } from "./model.ts";
+import { loadTopic, type Topic } from "./model.ts";
 import { TopicMoves } from "./moves.tsx";
 import { Partitions } from "./partitions.tsx";
+import { Summary } from "./summary.tsx";
 
 interface TopicTab {
   readonly label: string;
@@ -47,17 +48,7 @@ export function TopicPage({ name, tab }: { readonly name: string; readonly tab: 
       <Await loaded={loaded}>
         {(topic) => (
           <>
-            <Facts
-              facts={{
-                Records: formatCount(topic.recordCount),
-                ...isTiered(topic)
-                  ? { "Local size": formatBytes(topic.sizeBytes), "Total size": formatBytes(topic.totalSizeBytes) }
-                  : { Size: formatBytes(topic.sizeBytes) },
-                Partitions: formatCount(topic.partitionCount),
-                Replicas: formatCount(topic.replicationFactor),
-                Id: <span class="mono">{topic.topicId}</span>,
-              }}
-            />
+            <Summary topic={topic} />
             {topic.movingCount > 0 && may("describe", "cluster") && <TopicMoves topic={name} />}
             <Tabs label="Topic" tabs={tabs} />
             {current.view(topic)}

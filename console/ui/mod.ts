@@ -6,6 +6,7 @@ export * from "./dialog.tsx";
 export * from "./form.tsx";
 export * from "./format.ts";
 export * from "./loss.tsx";
+export * from "./menu.tsx";
 export * from "./parts.tsx";
 export * from "./permissions.ts";
 export * from "./plot.tsx";

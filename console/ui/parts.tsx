@@ -45,8 +45,24 @@ export function Section({ title, actions, children }: Children & { readonly titl
   );
 }
 
-/** Shows hostile text in one line. Its direction marks do not affect the text around it. */
-export const Name = ({ children }: { readonly children: string }) => <bdi class="name" title={children.slice(0, 1_000)}>{children}</bdi>;
+const LONG_IDENTIFIER = /^[\w.:-]{24,300}$/;
+/** The names of Kafka Streams differ in a number before their last words: `…003-store-changelog`. */
+const DISTINCT_END = /\d{3}\D{0,24}$|.{10}$/;
+
+/** Shows hostile text. Its direction marks do not affect the text around it. An identifier that does not fit loses its middle. */
+export function Name({ children: text }: { readonly children: string }) {
+  if (!LONG_IDENTIFIER.test(text)) return <bdi class="name" title={text.slice(0, 1_000)}>{text}</bdi>;
+  const end = DISTINCT_END.exec(text)![0];
+  // The style sheet draws the end. The whole text stays in one box, so that a copy of it has no line break.
+  return (
+    <bdi class="name" title={text} data-end={end}>
+      <span>
+        {text.slice(0, -end.length)}
+        <span>{end}</span>
+      </span>
+    </bdi>
+  );
+}
 
 export interface Tab {
   readonly label: string;

@@ -1,7 +1,11 @@
-/** A sortable table. A long one renders only the visible rows, so all rows have one line and the same height. */
+/**
+ * A sortable table. A long one renders only the visible rows, so all rows have one line and the same height. In a narrow window, the rows
+ * wrap instead, and a button shows more of them.
+ */
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { Button } from "./parts.tsx";
 import { param, setParams } from "./router.ts";
 
 /** Must equal the height of a row in `style.css`. */
@@ -26,7 +30,7 @@ export interface Column<Row> {
   readonly width?: number;
   /** Aligns the column to the right. The first click sorts it in descending order. */
   readonly isNumeric?: boolean;
-  /** In a narrow window, moves the column behind the others, so that those are visible without scrolling. */
+  /** In a narrow window, moves the column behind the others. */
   readonly isSecondary?: boolean;
   /** Shows the label only to screen readers, for a column of buttons. */
   readonly isLabelHidden?: boolean;
@@ -50,18 +54,19 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
   const order = param(sortParam);
   const sorted = useMemo(() => sortRows(rows, columns, order), [rows, order]);
   const [step, setStep] = useState(0);
+  const [narrowCount, setNarrowCount] = useState(ROWS_RENDERED);
   const ref = useRef<HTMLDivElement>(null);
   const measure = () => setStep(Math.floor((ref.current?.scrollTop ?? 0) / ROW_PX / ROWS_STEP));
   useLayoutEffect(measure, [rows.length]);
   if (rows.length === 0) return <>{empty}</>;
-  const first = Math.max(0, Math.min((step - 1) * ROWS_STEP, rows.length - ROWS_RENDERED));
-  const visible = sorted.slice(first, first + ROWS_RENDERED);
+  const first = isNarrow.value ? 0 : Math.max(0, Math.min((step - 1) * ROWS_STEP, rows.length - ROWS_RENDERED));
+  const visible = sorted.slice(first, isNarrow.value ? narrowCount : first + ROWS_RENDERED);
   const arranged = isNarrow.value ? columns.toSorted((a, b) => Number(a.isSecondary ?? false) - Number(b.isSecondary ?? false)) : columns;
-  const spacer = (count: number) => count > 0 && <tr aria-hidden="true" style={{ height: `${count * ROW_PX}px` }} />;
+  const spacer = (count: number) => count > 0 && !isNarrow.value && <tr aria-hidden="true" style={{ height: `${count * ROW_PX}px` }} />;
   const minWidth = `${columns.reduce((sum, { width = FLEXIBLE_COLUMN_PX }) => sum + width, 0)}px`;
   return (
     <div class="table" ref={ref} tabIndex={0} role="group" aria-label={label} onScroll={measure}>
-      <table aria-label={label} aria-rowcount={rows.length + 1} style={{ minWidth }}>
+      <table aria-label={label} aria-rowcount={rows.length + 1} style={isNarrow.value ? {} : { minWidth }}>
         <thead>
           <tr aria-rowindex={1}>
             {arranged.map((column) => <Heading key={column.label} column={column} order={order} sortParam={sortParam} />)}
@@ -76,14 +81,27 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
               class={`${onRowClick ? "clickable" : ""} ${isSelected?.(row) ? "selected" : ""}`}
               onClick={({ target }) => (target as Element).closest("a, button, input, dialog") ?? onRowClick?.(row)}
             >
-              {arranged.map(({ label, cell, isNumeric }) => <td key={label} class={isNumeric ? "numeric" : ""}>{cell(row)}</td>)}
+              {arranged.map((column) => (
+                <td key={column.label} class={column.isNumeric ? "numeric" : ""} data-label={narrowLabel(column, columns)}>
+                  {column.cell(row)}
+                </td>
+              ))}
             </tr>
           ))}
           {spacer(rows.length - first - visible.length)}
         </tbody>
       </table>
+      {isNarrow.value && rows.length > narrowCount && (
+        <Button kind="quiet" onClick={() => setNarrowCount(narrowCount + ROWS_RENDERED)}>Show more</Button>
+      )}
     </div>
   );
+}
+
+/** Returns the label before a value in a narrow window. A first column without a width names the row, and needs none. */
+function narrowLabel<Row>(column: Column<Row>, [first]: readonly Column<Row>[]): string | undefined {
+  const namesRow = column === first && column.width === undefined;
+  return namesRow || column.isLabelHidden ? undefined : column.label;
 }
 
 function Heading<Row>({ column, order, sortParam }: { column: Column<Row>; order: string; sortParam: string }) {
@@ -91,7 +109,12 @@ function Heading<Row>({ column, order, sortParam }: { column: Column<Row>; order
   const direction = order === label ? "ascending" : order === `-${label}` ? "descending" : undefined;
   const descends = direction === undefined ? isNumeric : direction === "ascending";
   return (
-    <th scope="col" class={isNumeric ? "numeric" : ""} aria-sort={direction} style={{ width: width === undefined ? "auto" : `${width}px` }}>
+    <th
+      scope="col"
+      class={isNumeric ? "numeric" : ""}
+      aria-sort={direction}
+      style={{ width: width === undefined || isNarrow.value ? "auto" : `${width}px` }}
+    >
       {sortBy
         ? (
           <button

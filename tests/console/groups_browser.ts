@@ -5,7 +5,7 @@ import { Admin, Consumer, Producer } from "../../mod.ts";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { loseTransactions } from "../support/lose_transactions.ts";
-import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit, submitLoss } from "./support.ts";
+import { checkView, choose, click, consoleUrl, open, openConsole, PHONE, sharedCluster, submit, submitLoss } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -49,7 +49,7 @@ test("a user finds out why a group is behind, replays a day, and deletes the gro
   await page.getByRole("row", { name: "invoices No members classic 0 1 2 h" }).waitFor();
   await checkView(page, "groups");
   const size = page.viewportSize()!;
-  await page.setViewportSize({ width: 380, height: 800 });
+  await page.setViewportSize(PHONE);
   await page.getByRole("row", { name: "Group Lag Time behind Topics" }).waitFor();
   await page.setViewportSize(size);
   await open(page, groupId);
@@ -76,10 +76,10 @@ test("a user finds out why a group is behind, replays a day, and deletes the gro
   await submitLoss(page, "Reset offsets", /read \d+ records? again/);
   expect((await call(cluster, "GET", `${path}/offsets`)).offsets).toMatchObject([{ committedOffset: 2 }]);
 
-  await click(page, "Delete offsets");
+  await choose(page, "Delete offsets");
   await submitLoss(page, "Delete offsets", "loses its position");
   await page.getByText("The lag appears when").waitFor();
-  await click(page, "Delete group");
+  await choose(page, "Delete group");
   await submit(page, "Delete group");
   expect((await ask(cluster, 1, "GET", path)).status).toBe(404);
 });

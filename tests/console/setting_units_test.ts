@@ -1,6 +1,6 @@
 /** The units in which the console shows and accepts settings. */
 import { expect, test } from "bun:test";
-import { describeSetting, parseSetting } from "../../console/settings/units.ts";
+import { describeRetention, describeSetting, parseSetting } from "../../console/settings/units.ts";
 
 test.each([
   ["retention.ms", "604800000", "7 d"],
@@ -21,3 +21,13 @@ test.each([
   ["retention.bytes", "-1", "-1"],
   ["cleanup.policy", "7d", "7d"],
 ])("parseSetting() reads %s=%s as %s", (name, text, expected) => expect(parseSetting(name, text)).toBe(expected));
+
+test.each([
+  ["delete", "604800000", "1073741824", "7 d or 1 GiB per partition"],
+  ["delete", "-1", "-1", "No limit"],
+  ["compact", "604800000", "-1", "Compacted"],
+  ["compact,delete", "0", "-1", "Compacted, 0 ms"],
+])("describeRetention() describes %s with %s ms and %s bytes", (policy, ms, bytes, text) => {
+  const settings: Record<string, string> = { "cleanup.policy": policy, "retention.ms": ms, "retention.bytes": bytes };
+  expect(describeRetention((name) => settings[name]!)).toBe(text);
+});

@@ -9,6 +9,7 @@ import { afterRun } from "../support/after_run.ts";
 import { TestCluster } from "../support/cluster.ts";
 
 const WAIT_MS = 20_000;
+export const PHONE = { width: 390, height: 844 };
 
 const shared: { browser?: Promise<Browser>; cluster?: Promise<TestCluster> } = {};
 
@@ -47,7 +48,10 @@ export async function openConsole(url: string, options: BrowserContextOptions = 
   return page;
 }
 
-/** Checks the current view with axe, in both themes. With CONSOLE_SCREENSHOTS=DIRECTORY, also saves pictures of it there. */
+/**
+ * Checks the current view with axe in both themes, and checks that a phone cuts nothing off. With CONSOLE_SCREENSHOTS=DIRECTORY, also
+ * saves pictures of the view there.
+ */
 export async function checkView(page: Page, name: string): Promise<void> {
   if (await page.evaluate("typeof axe") === "undefined") await page.evaluate(axe.source);
   const directory = process.env.CONSOLE_SCREENSHOTS;
@@ -63,10 +67,32 @@ export async function checkView(page: Page, name: string): Promise<void> {
     expect({ name, theme, violations }).toEqual({ name, theme, violations: [] });
   }
   const size = page.viewportSize()!;
-  await page.setViewportSize({ width: 380, height: 800 });
+  await page.setViewportSize(PHONE);
+  const cutOff = await cutOffElements(page);
   if (directory) await page.screenshot({ path: `${directory}/${name}-narrow.png` });
-  expect({ name, width: await page.evaluate("document.documentElement.scrollWidth") }).toEqual({ name, width: 380 });
+  expect({ name, cutOff }).toEqual({ name, cutOff: [] });
   await page.setViewportSize(size);
+}
+
+/** Returns the elements that reach beyond the window, hide a part of their width, or scroll sideways. Fields and code may scroll. */
+export const cutOffElements = (page: Page): Promise<string[]> =>
+  page.evaluate(`(async () => {
+    // Tables and plots adapt in the frame after a change of the size.
+    for (const _ of [1, 2]) await new Promise(requestAnimationFrame);
+    const isCutOff = (element) => {
+      const { left, right } = element.getBoundingClientRect();
+      const clips = element === document.documentElement || getComputedStyle(element).overflowX !== "visible";
+      const hidesContent = clips && element.scrollWidth > element.clientWidth && !element.matches("input, select, textarea, pre");
+      return hidesContent || left < 0 || right > innerWidth;
+    };
+    const elements = [...document.querySelectorAll("html, body :not(.visually-hidden, .uplot *, pre *)")];
+    return elements.filter(isCutOff).slice(0, 10).map((element) => element.outerHTML.slice(0, 150));
+  })()`);
+
+/** Chooses an item of the menu "Actions". */
+export async function choose(page: Page, name: string): Promise<void> {
+  await click(page, "Actions");
+  await page.getByRole("menuitem", { name, exact: true }).click();
 }
 
 export const click = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();

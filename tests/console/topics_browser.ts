@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
-import { checkView, click, consoleUrl, lossDialog, open, openConsole, sharedCluster, submit, submitLoss } from "./support.ts";
+import { checkView, choose, click, consoleUrl, lossDialog, open, openConsole, sharedCluster, submit, submitLoss } from "./support.ts";
 
 test("an empty cluster shows its addresses and creates sample data, which stays visible when a node dies", async () => {
   await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1" } });
@@ -59,15 +59,15 @@ test("a user creates a topic, changes it, deletes records, and deletes it", asyn
 
   const records = ["a", "b", "c"].map((value) => ({ partition: 0, value }));
   expect((await ask(cluster, 1, "POST", "/topics/lifecycle/records", { records })).status).toBe(200);
-  await click(page, "Add partitions");
+  await choose(page, "Add partitions");
   await submit(page, "Add");
-  await click(page, "Delete records");
+  await choose(page, "Delete records");
   await page.getByRole("dialog").getByLabel("Partition").selectOption("0");
   await page.getByLabel("Before offset").fill("2");
   await submitLoss(page, "Delete 2 records", 'Deletes 2 records of "lifecycle-0"');
   expect((await get("")).partitions).toMatchObject([{ startOffset: 2, highWatermark: 3 }, { partition: 1 }]);
 
-  await click(page, "Delete topic");
+  await choose(page, "Delete topic");
   await page.getByRole("dialog").getByText("1 record (").waitFor();
   await page.getByLabel('Type "lifecycle" to confirm').fill("lifecycle");
   await submitLoss(page, "Delete", 'Deletes topic "lifecycle" with 1 record');
@@ -96,10 +96,10 @@ test("a shorter retention and fewer replicas need a confirmation that names the 
   await submitLoss(page, "Save", "records older than 1 hour");
   expect((await get()).configs).toEqual({ "retention.ms": "3600000" });
 
-  await click(page, "Delete records");
+  await choose(page, "Delete records");
   await submitLoss(page, "Delete 2 records", '"careful-1"');
   expect((await get()).recordCount).toBe(0);
-  await click(page, "Change replicas");
+  await choose(page, "Change replicas");
   await page.getByLabel("Replicas of each partition").fill("1");
   await submitLoss(page, "Change", "keeps 1 of 3 replicas");
 });
@@ -125,7 +125,7 @@ test("a user adds replicas, sees the progress, cancels, and moves a partition", 
     await ask(cluster, 1, "POST", "/topics/growing/records", { records: [{ partition: 0, value: "x".repeat(9_000) }] });
   }
   await using page = await openConsole(`${consoleUrl(cluster)}#/topics/growing/partitions`);
-  await click(page, "Change replicas");
+  await choose(page, "Change replicas");
   await page.getByLabel("Replicas of each partition").fill("3");
   await submit(page, "Change");
   await page.getByText("1 partition moving").waitFor();
@@ -134,7 +134,9 @@ test("a user adds replicas, sees the progress, cancels, and moves a partition", 
   await submit(page, "Return to the former replicas");
   await open(page, "Replicas of partition 1");
   await click(page, "Move to other nodes");
-  await page.getByRole("textbox", { name: "Nodes" }).fill("3");
-  await submitLoss(page, "Move", "keeps 1 of 3 replicas");
-  await cluster.until(({ topics }) => topics.get("growing")!.partitions.map(({ replicas }) => replicas.join()).join(" ") === "1 3");
+  await page.getByRole("checkbox", { name: "Node 2" }).uncheck();
+  await page.getByLabel("Preferred leader").selectOption("Node 3");
+  await checkView(page, "move");
+  await submitLoss(page, "Move", "keeps 2 of 3 replicas");
+  await cluster.until(({ topics }) => topics.get("growing")!.partitions.map(({ replicas }) => replicas.join()).join(" ") === "1 3,1");
 });

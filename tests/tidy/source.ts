@@ -51,6 +51,8 @@ function importsOf(text: string): readonly Import[] {
 const spaces = (text: string) => text.replace(/[^\n]/g, " ");
 /** Text that can come before a regular expression, but not before a division. */
 const BEFORE_REGEXP = /(?:^|[(,=:[!&|?{};<>+*%~^-]|=>|\b(?:return|typeof|case|in|of|do|else|await|yield|void|throw))\s*$/;
+/** Returns whether a slash belongs to a tag of JSX. */
+const endsTag = (text: string, at: number): boolean => text[at - 1] === "<" || text.startsWith("} />", at - 2);
 
 /** Scans the text once. A stack of brace depths determines which `}` ends a `${`. */
 function blank(text: string): { readonly withoutComments: string; readonly code: string } {
@@ -83,7 +85,7 @@ function blank(text: string): { readonly withoutComments: string; readonly code:
     else if (text.startsWith("/*", at)) emit(Math.min(endOf(text, "*/", at + 2) + 2, text.length), "comment");
     else if (here === '"' || here === "'") emit(quoted(text, at, here), "string");
     else if (here === "`") template();
-    else if (here === "/" && BEFORE_REGEXP.test(code.slice(-80))) emit(regexp(text, at), "string");
+    else if (here === "/" && !endsTag(text, at) && BEFORE_REGEXP.test(code.slice(-80))) emit(regexp(text, at), "string");
     else if (here === "}" && templates.at(-1) === depth - 1) {
       depth = templates.pop()!;
       template();

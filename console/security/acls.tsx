@@ -1,8 +1,26 @@
 /** Lists and deletes the ACLs of the cluster. */
-import { api, apiList, Await, Badge, type Column, Confirm, DialogButton, may, Name, Notice, type Responses, useData } from "../ui/mod.ts";
+import {
+  api,
+  apiPages,
+  Await,
+  Badge,
+  type Column,
+  Confirm,
+  DialogButton,
+  may,
+  Name,
+  Notice,
+  param,
+  type Responses,
+  setParams,
+  useData,
+} from "../ui/mod.ts";
 import { List } from "./list.tsx";
 import { type Acl, aclText, resourceText } from "./acl.ts";
 import { AddAcls } from "./add_acls.tsx";
+
+/** Further notes appear only as the tooltips of their rows. */
+const NOTES_MAX = 3;
 
 const COLUMNS: readonly Column<Acl>[] = [
   { label: "Principal", cell: ({ principal }) => <Name>{principal}</Name>, sortBy: ({ principal }) => principal },
@@ -16,6 +34,17 @@ const COLUMNS: readonly Column<Acl>[] = [
   { label: "Resource", cell: (acl) => <Name>{resourceText(acl)}</Name>, sortBy: resourceText },
   { label: "Host", width: 130, cell: ({ host }) => host === "*" ? <span class="muted">any</span> : <Name>{host}</Name> },
 ];
+
+const noteColumn = (notes: ReadonlyMap<string, string>): Column<Acl> => ({
+  label: "Note",
+  width: 130,
+  cell: ({ principal }) =>
+    notes.has(principal) && (
+      <span title={notes.get(principal)}>
+        {principal.startsWith("User:") ? <Badge>Unknown user</Badge> : <Badge tone="warning">No effect</Badge>}
+      </span>
+    ),
+});
 
 const ACTIONS: Column<Acl> = {
   label: "Actions",
@@ -31,11 +60,12 @@ const ACTIONS: Column<Acl> = {
 
 async function load(signal: AbortSignal) {
   const query = { principal: "User:ANONYMOUS", operation: "describe", resourceType: "cluster" };
-  const [acls, { isEnforced }] = await Promise.all([
-    apiList(["acls"], (page: Responses.AclPage) => page.acls, { signal }),
+  const [pages, { isEnforced }] = await Promise.all([
+    apiPages<Responses.AclPage>(["acls"], { signal }),
     api<Responses.Decision>("GET", ["acls", "check"], { query, signal }),
   ]);
-  return { acls, isEnforced };
+  const notes = new Map(pages.flatMap((page) => Object.entries(page.notes)));
+  return { acls: pages.flatMap((page) => page.acls), notes, isEnforced };
 }
 
 export const NotEnforced = () => (
@@ -50,13 +80,13 @@ export function Acls() {
   const mayChange = may("alter", "cluster");
   return (
     <Await loaded={loaded}>
-      {({ acls, isEnforced }) => (
+      {({ acls, notes, isEnforced }) => (
         <>
           {!isEnforced && <NotEnforced />}
           <List
             noun="ACLs"
             rows={acls}
-            columns={COLUMNS}
+            columns={notes.size === 0 ? COLUMNS : [...COLUMNS, noteColumn(notes)]}
             textOf={aclText}
             mayChange={mayChange}
             actions={ACTIONS}
@@ -64,6 +94,8 @@ export function Acls() {
           >
             Add ACLs to let a user produce to a topic or consume from it. Super users need none.
           </List>
+          {[...new Set(notes.values())].slice(0, NOTES_MAX).map((note) => <p key={note} class="hint">{note}</p>)}
+          {mayChange && param("grant") !== "" && <AddAcls user={param("grant")} onClose={() => setParams({ grant: null })} />}
         </>
       )}
     </Await>

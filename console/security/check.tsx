@@ -6,7 +6,7 @@ import { NotEnforced } from "./acls.tsx";
 type Decision = Responses.Decision;
 
 const REASONS = {
-  "super-user": "The user is in the setting super.users.",
+  "super-user": "The user or one of its groups is in the setting super.users.",
   "acl": "This ACL decides:",
   "no-match": "The resource has ACLs, but none of them allows this. Add one.",
   "no-acls": "The resource has no ACLs, so the setting allow.everyone.if.no.acl.found decides.",
@@ -21,6 +21,7 @@ export function CheckAccess() {
   const hasName = resourceType !== "cluster";
   const question = {
     principal: principalOf(param("user")),
+    groups: param("groups"),
     host: param("host"),
     operation,
     resourceType,
@@ -30,6 +31,7 @@ export function CheckAccess() {
     <>
       <div class="fields">
         <TextField label="User" {...bind("user")} />
+        <TextField label="Member of" placeholder="group1; group2" {...bind("groups")} />
         <Select label="Operation" options={operations.map((one) => [one, one])} {...bind("operation")} value={operation} />
         <Select label="Resource" options={RESOURCE_TYPES} {...bind("type")} value={resourceType} />
         {hasName && <TextField label="Name" {...bind("name")} />}
@@ -42,11 +44,11 @@ export function CheckAccess() {
   );
 }
 
-function Answer({ question }: { readonly question: Omit<Acl, "patternType" | "permission"> }) {
+function Answer({ question }: { readonly question: Omit<Acl, "patternType" | "permission"> & { readonly groups: string } }) {
   const loaded = useData((signal) => api<Decision>("GET", ["acls", "check"], { query: question, signal }), Object.values(question));
   return (
     <Await loaded={loaded}>
-      {({ isAllowed, reason, acl, isEnforced }) => (
+      {({ isAllowed, reason, acl, note, isEnforced }) => (
         <>
           <Notice tone={isAllowed ? "good" : "bad"}>
             <strong>
@@ -55,6 +57,7 @@ function Answer({ question }: { readonly question: Omit<Acl, "patternType" | "pe
             </strong>
             <p>{REASONS[reason]} {acl && `${aclText(acl)}.`}</p>
           </Notice>
+          {note && <Notice>{note}</Notice>}
           {!isEnforced && <NotEnforced />}
         </>
       )}

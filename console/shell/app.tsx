@@ -21,7 +21,8 @@ import {
   useData,
 } from "../ui/mod.ts";
 import { Jump } from "./jump.tsx";
-import { Login } from "./login.tsx";
+import { Login, NoAccess } from "./login.tsx";
+import { loginState } from "./session.ts";
 import { ANONYMOUS, Sidebar } from "./sidebar.tsx";
 
 export function App() {
@@ -30,9 +31,20 @@ export function App() {
   const needsLogin = error instanceof ApiError && error.status === 401;
   const isInSession = !needsLogin && user?.hasSession === true;
   useEffect(() => void (isInSession && refresh()), [isLoginRejected.value]);
-  useEffect(() => setWantsLogin(false), [isInSession]);
+  const closeLogin = () => {
+    setWantsLogin(false);
+    if (loginState.value instanceof Error) loginState.value = "idle";
+  };
+  useEffect(() => void (isInSession && closeLogin()), [isInSession]);
   useEffect(() => void (isReachable.value && error && refresh()), [isReachable.value]);
-  if (needsLogin || wantsLogin) return <Login onCancel={needsLogin ? null : () => setWantsLogin(false)} />;
+  if (loginState.value === "returning") {
+    return (
+      <main class="centered">
+        <Loading />
+      </main>
+    );
+  }
+  if (needsLogin || wantsLogin || loginState.value !== "idle") return <Login onCancel={needsLogin ? null : closeLogin} />;
   if (user === undefined) return <main class="centered">{error ? <Failure error={error} /> : <Loading />}</main>;
   // The key discards the data of the previous user.
   return <Shell key={user.principal} user={user} onLogin={() => setWantsLogin(true)} />;
@@ -63,7 +75,7 @@ function Shell({ user, onLogin }: { readonly user: Me; readonly onLogin: () => v
         {user.principal === ANONYMOUS && !user.isUnrestricted && (
           <Notice tone="accent">You see only what the ACLs allow without a login. Log in to see more.</Notice>
         )}
-        <View key={JSON.stringify([segment, name])} />
+        {user.hasAnyPermission || user.principal === ANONYMOUS ? <View key={JSON.stringify([segment, name])} /> : <NoAccess user={user} />}
       </main>
       {isJumping && <Jump onClose={() => setJumping(false)} />}
       <LossDialog />

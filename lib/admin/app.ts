@@ -11,7 +11,7 @@ import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { App } from "./forwarding.ts";
 import { browserGuard, type Site } from "./guard.ts";
 import type { AdminContext } from "./context.ts";
-import { identify, withoutLoginDialog } from "./identity.ts";
+import { identify, isSignOn, withoutLoginDialog } from "./identity.ts";
 import { collect } from "./metrics/collect.ts";
 import { problem } from "./problem.ts";
 import type { RequestEnv } from "./requests_in_progress.ts";
@@ -34,7 +34,8 @@ export function adminApp(needs: AdminContext): Hono {
   const serveConsole = consoleHandler();
   app.get("/", ({ req }) => serveConsole(req.raw));
   // The routes above need no credentials: probes have none, and the console has its own login form.
-  app.use(withoutLoginDialog, identify(needs.services));
+  const identifyCaller = identify(needs.services);
+  app.use(withoutLoginDialog, (context, next) => isSignOn(context.req) ? next() : identifyCaller(context, next));
   app.get("/metrics", async ({ env }) => {
     // Metrics contain the names of all topics and groups.
     checkPermission(authorizer, (env as RequestEnv).caller, "describe", "cluster");

@@ -1,12 +1,13 @@
 /** Finds out who sends an HTTP request. Every kind of credentials belongs in `proofOf`. The access rules are in `v1/access.ts`. */
-import type { MiddlewareHandler } from "hono";
+import type { HonoRequest, MiddlewareHandler } from "hono";
 import { ANONYMOUS, type LoginFailure, type LoginResult, type Services } from "../broker/mod.ts";
 import { ADMIN_LISTENER, adminProtocolOf, httpNeedsLogin, isHttpRestricted, usesSasl } from "../config/mod.ts";
 import { type Address, DeadlineExceeded, IoFailed, Overloaded } from "../io/mod.ts";
 import { HOW_TO_LOG_IN, loginRequired } from "./denial.ts";
 import { problem } from "./problem.ts";
+import { announcedBytesOf, SMALL_BODY_BYTES_MAX } from "./request_body.ts";
 import type { Proof, RequestEnv } from "./requests_in_progress.ts";
-import { sessionIn, sessionPrincipal } from "./session_cookie.ts";
+import { sessionIdentity, sessionIn } from "./session_cookie.ts";
 
 const LOGIN_MS = 10_000;
 
@@ -35,10 +36,19 @@ export function identify(services: Services): MiddlewareHandler {
     }
     if (proof !== null) {
       const isStillLoggedIn = async () => (await check())?.ok === true;
-      context.env = { ...env, caller: { ...env.caller, principal: proof.principal }, proof, isStillLoggedIn } satisfies RequestEnv;
+      const caller = { ...env.caller, principal: proof.principal, groups: proof.groups };
+      context.env = { ...env, caller, proof, isStillLoggedIn } satisfies RequestEnv;
     }
     return await next();
   };
+}
+
+/** Returns whether a request is a step of single sign-on that a stranger may send. */
+export function isSignOn(req: HonoRequest): boolean {
+  if (req.path !== "/v1/sso" && req.path !== "/v1/sso/start") return false;
+  const isSmall = req.method === "GET" || announcedBytesOf(req.raw) <= SMALL_BODY_BYTES_MAX;
+  // A handler continues after its timeout. With a short one, a single connection could start any number of handlers.
+  return isSmall && !("timeoutMs" in req.queries());
 }
 
 /** Keeps the browser from opening its own login dialog for the requests of a page that has a login form. */
@@ -57,8 +67,8 @@ async function proofOf(services: Services, headers: Headers, remote: Address): P
   const header = headers.get("authorization");
   if (header !== null) return await loginOf(services, header, remote);
   const session = sessionIn(services, headers);
-  const principal = session && await sessionPrincipal(services, session);
-  return principal === null ? null : { ok: true, principal, session: session! };
+  const identity = session && await sessionIdentity(services, session);
+  return identity === null ? null : { ok: true, ...identity, session: session! };
 }
 
 async function loginOf({ logins, io }: Services, header: string, remote: Address): Promise<LoginResult> {

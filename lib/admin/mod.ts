@@ -2,7 +2,7 @@
  * The HTTP server of a node, and the entry point of the `admin` module. The server answers health checks during recovery, so that a
  * recovering node is not mistaken for a dead one. The other routes are loaded once the node is ready.
  */
-import { ANONYMOUS, type ListenerTls, NO_ADDRESS, PeerLog, unmappedSubject } from "../broker/mod.ts";
+import { ANONYMOUS, type ListenerTls, NO_ADDRESS, NO_GROUPS, PeerLog, unmappedSubject } from "../broker/mod.ts";
 import type { Address, Deadline, HttpLimits, Io, TlsServer } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
 import { registryErrorResponse, type RegistryServices } from "../registry/mod.ts";
@@ -145,9 +145,8 @@ async function listen(
       const principal = tls === undefined ? ANONYMOUS : tls.principalOf(session!);
       if (principal === null) return new Response(`Cannot identify the client: ${unmappedSubject(session!)}\n`, { status: 403 });
       const connection = closed && { closed, countMax: limits.connectionsMax };
-      return requests.run((isLate) =>
-        answer(request, { isLate, stopping: requests.stopping, connection, caller: { principal, remote: remote ?? NO_ADDRESS } })
-      );
+      const caller = { principal, groups: NO_GROUPS, remote: remote ?? NO_ADDRESS };
+      return requests.run((isLate) => answer(request, { isLate, stopping: requests.stopping, connection, caller }));
     },
     deadline,
     tls && loggingFailures(tls.server, new PeerLog(io.clock)),

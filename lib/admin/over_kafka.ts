@@ -54,8 +54,8 @@ export function adminRequestHandler(services: Readonly<Record<keyof typeof TURNE
       if (service === "admin" && method !== "GET" && !CHANGEABLE.test(new URL(request.url).pathname)) return onlyOverHttp();
       // Until the route reads the body, it stays in the buffer of the Kafka request, and counts in that budget.
       bufferRef.retain();
-      const response = await target.answerOverKafka(request, { principal: connection.principal, remote: connection.remote })
-        .finally(() => bufferRef.release());
+      const { principal, groups, remote } = connection;
+      const response = await target.answerOverKafka(request, { principal, groups, remote }).finally(() => bufferRef.release());
       if (response.headers.get("content-type")?.startsWith("text/event-stream")) {
         await response.body?.cancel();
         return onlyOverHttp();

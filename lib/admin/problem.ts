@@ -41,6 +41,7 @@ export const HTTP_PROBLEMS = {
   },
   "invalid-json": { status: 400, title: "Invalid JSON", meaning: "The body is not valid JSON" },
   "login-required": { status: 401, title: "Login required", meaning: "The request has no credentials, or wrong ones" },
+  "sign-on-failed": { status: 400, title: "Sign-on failed", meaning: "Single sign-on is off, or the provider has not confirmed the user" },
   "not-authorized": { status: 403, title: "Not authorized", meaning: "The ACLs do not allow the request" },
   "host-not-allowed": {
     status: 403,

@@ -1,5 +1,5 @@
 /** Counts the HTTP requests in progress, so that a stopping node can complete them and refuse later ones. */
-import type { Caller, LoggedIn } from "../broker/mod.ts";
+import type { Caller, Identity, LoggedIn } from "../broker/mod.ts";
 import type { Deadline, Io } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 
@@ -10,7 +10,7 @@ export interface SessionName {
 }
 
 /** A password or token, or a session. */
-export type Proof = LoggedIn | { readonly ok: true; readonly principal: string; readonly session: SessionName };
+export type Proof = LoggedIn | Identity & { readonly ok: true; readonly session: SessionName };
 
 /** Facts about a request that the routes receive as Hono's `env`. */
 export interface RequestEnv {

@@ -3,7 +3,7 @@
  * load balancer needs no sticky sessions.
  */
 import { parse, serialize } from "hono/utils/cookie";
-import { type LoggedIn, NODE_CALLER, type Services } from "../broker/mod.ts";
+import { type Identity, type LoggedIn, NO_GROUPS, NODE_CALLER, type Services } from "../broker/mod.ts";
 import { adminProtocolOf, usesTls } from "../config/mod.ts";
 import { InvariantBroken } from "../io/mod.ts";
 import { hash } from "../protocol/mod.ts";
@@ -43,8 +43,8 @@ export function sessionCookie(services: Services, value: string, lifetimeMs: num
 }
 
 /** Returns the user of a session. Null if the session has ended, or if its node does not answer. The user can then log in on this node. */
-export async function sessionPrincipal(services: Services, session: SessionName): Promise<string | null> {
-  if (session.node === services.nodeId) return services.logins.sessions.principalOf(session.id);
+export async function sessionIdentity(services: Services, session: SessionName): Promise<Identity | null> {
+  if (session.node === services.nodeId) return services.logins.sessions.identityOf(session.id);
   try {
     return await askNode(services, "GET", session);
   } catch (error) {
@@ -60,7 +60,7 @@ export async function closeSession(services: Services, session: SessionName): Pr
   else await askNode(services, "DELETE", session);
 }
 
-async function askNode({ nodeRequests, io }: Services, method: string, { node, id }: SessionName): Promise<string | null> {
+async function askNode({ nodeRequests, io }: Services, method: string, { node, id }: SessionName): Promise<Identity | null> {
   if (nodeRequests === null) return null;
   const request = { method, url: `http://localhost${PEER_SESSIONS_PATH}/${id}`, body: "" };
   const response = await forwardHttp(nodeRequests, node, request, {
@@ -68,5 +68,6 @@ async function askNode({ nodeRequests, io }: Services, method: string, { node, i
     deadline: io.deadlines.in("admin.session", ASK_MS),
   });
   if (!response.ok) throw new Error(`Node ${node} responds with status ${response.status}`);
-  return await response.json() as string | null;
+  const user = await response.json() as Identity | string | null;
+  return typeof user === "string" ? { principal: user, groups: NO_GROUPS } : user;
 }

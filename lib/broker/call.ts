@@ -1,11 +1,10 @@
 /** The caller and the time limit of a request. Both stay with the request when it is forwarded (docs/decisions/41_one_set_of_operations.md). */
 import type { Address, Deadline } from "../io/mod.ts";
 import type { Api, NodeId } from "../protocol/mod.ts";
-import type { SaslSession } from "./security/login/types.ts";
+import { type GroupSet, NO_GROUPS } from "./security/login/groups.ts";
+import type { Identity, SaslSession } from "./security/login/types.ts";
 
-export interface Caller {
-  /** Identity of the caller. Only the principals of clients start with `User:`. */
-  readonly principal: string;
+export interface Caller extends Identity {
   readonly remote: Address;
 }
 
@@ -20,10 +19,10 @@ export const NO_ADDRESS: Address = { host: "", port: 0 };
 export const ANONYMOUS = "User:ANONYMOUS";
 
 /** Caller of the requests that a node needs for its own work, such as writing transaction markers. */
-export const NODE_CALLER: Caller = { principal: "Barnabas:node", remote: NO_ADDRESS };
+export const NODE_CALLER: Caller = { principal: "Barnabas:node", groups: NO_GROUPS, remote: NO_ADDRESS };
 
 /** Caller of the methods of an embedded broker. */
-export const EMBEDDING_CALLER: Caller = { principal: "Barnabas:embedding", remote: NO_ADDRESS };
+export const EMBEDDING_CALLER: Caller = { principal: "Barnabas:embedding", groups: NO_GROUPS, remote: NO_ADDRESS };
 
 /**
  * Executes a Kafka request for a caller in this process, with the handler that serves clients. Parts of the request that concern other
@@ -43,6 +42,8 @@ export interface ConnectionInfo extends Caller {
   readonly id: number;
   /** Changes when the client has authenticated. */
   principal: string;
+  /** Changes with each new token. */
+  groups: GroupSet;
   /** Name of the listener that accepted the connection. */
   readonly listener: string;
   /** Id of the only broker that the client sees if it is connected to one of the `forwarding.listeners`. Null on other listeners. */

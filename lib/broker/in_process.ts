@@ -41,7 +41,7 @@ export function inProcess(services: Services, handlers: readonly AnyHandler[]): 
       return read(handler.refuse(request, "THROTTLING_QUOTA_EXCEEDED", `The user's quota is used up: try again in ${waitMs} ms`));
     }
     const context: RequestContext = {
-      connection: { ...CONNECTION, principal: caller.principal, remote: caller.remote },
+      connection: { ...CONNECTION, principal: caller.principal, groups: caller.groups, remote: caller.remote },
       clientId: null,
       apiVersion,
       deadline,

@@ -164,7 +164,7 @@ export class Router {
   /** Decodes a request. Returns null if the API or its version is not supported. @throws {DecodeError} */
   #open(frame: Piece, origin: Origin): ActiveRequest | null {
     const reader = new Reader(frame.bytes);
-    const isStranger = frame.bytes.length > STRANGER_ELEMENTS_MAX && !this.services.authorizer.hasAnyPermission(origin.info.principal);
+    const isStranger = frame.bytes.length > STRANGER_ELEMENTS_MAX && !this.services.authorizer.hasAnyPermission(origin.info);
     reader.requestElementsMax = isStranger ? STRANGER_ELEMENTS_MAX : this.#elementsMax;
     const { apiKey, apiVersion, correlationId } = readRequestPrefix(reader);
     origin.latestApiKey = apiKey;

@@ -31,7 +31,16 @@ export { type Ignored, type LoadedSettings, loadSettings, loadWithFiles, type Un
 export { type BrokerSettings, CONFIG_SOURCE_CODES, type ConfigSource, NodeSettings, type SourcedValue } from "./node_settings.ts";
 export { STANDARD_AUTHORIZER } from "./security/acl_settings.ts";
 export { arePeersAuthenticated, peerSecurityOf, peerSecurityProblems } from "./security/peers.ts";
-export { loginProblems, type LoginRules, loginRulesOf, saslListenersOf, type TokenRules } from "./security/logins.ts";
+export {
+  type ClaimRules,
+  hasGroups,
+  loginProblems,
+  type LoginRules,
+  loginRulesOf,
+  saslListenersOf,
+  type SignOnRules,
+  type TokenRules,
+} from "./security/logins.ts";
 export { nameMappingOf } from "./security/principal_rules.ts";
 export { tlsOptionsOf, tlsSourcesOf } from "./security/tls.ts";
 export { openAddresses } from "./security/open_addresses.ts";

@@ -94,7 +94,7 @@ export function acceptedForm(setting: Setting): string {
 }
 
 /** The user and password of a URL whose scheme is missing. Principals and mapping rules have the same form. */
-const BARE_CREDENTIALS = /(?<=^|[\s,])(?!User:|RULE:)[^\s,:@]+:(?!\/\/)[^\s,]*@/g;
+const BARE_CREDENTIALS = /(?<=^|[\s,])(?!User:|Group:|RULE:)[^\s,:@]+:(?!\/\/)[^\s,]*@/g;
 
 /** Hides the user, the password, the query and the fragment of each URL in a text. A password may contain any character, so the last `@` ends it. */
 export function withoutUrlSecrets(text: string): string {

@@ -63,3 +63,6 @@ export const EXIT_SOFTWARE = 70;
 export function stopIfBroken(io: { fatal(exitCode: number, why: string): void }, error: unknown): void {
   if (error instanceof InvariantBroken) io.fatal(EXIT_SOFTWARE, error.stack ?? error.message);
 }
+
+/** Body of the response to an unencrypted request on an HTTPS port. */
+export const USE_HTTPS = "This port uses TLS: use https:// instead of http://\n";

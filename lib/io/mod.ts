@@ -26,7 +26,17 @@ export type * from "./objects/types.ts";
 export { SyncGate } from "./sync_gate.ts";
 export { nextTurn } from "./turns.ts";
 export { broken, invariant, InvariantBroken } from "../invariant.ts";
-export { Closed, DeadlineExceeded, EXIT_DATA, EXIT_SOFTWARE, InvalidCredentials, IoFailed, Overloaded, stopIfBroken } from "./errors.ts";
+export {
+  Closed,
+  DeadlineExceeded,
+  EXIT_DATA,
+  EXIT_SOFTWARE,
+  InvalidCredentials,
+  IoFailed,
+  Overloaded,
+  stopIfBroken,
+  USE_HTTPS,
+} from "./errors.ts";
 export type {
   Address,
   Clock,

@@ -36,12 +36,14 @@ export const CLUSTER_RESOURCE = "kafka-cluster";
 /** As a literal resource name or as a host, matches all. */
 export const WILDCARD = "*";
 export const ALL_USERS = "User:*";
+/** Start of the principal that stands for a group of an identity provider. */
+export const GROUP_PREFIX = "Group:";
 
 export interface Acl {
   readonly resourceType: ResourceType;
   readonly resourceName: string;
   readonly patternType: PatternType;
-  /** For example `User:alice`, or `User:*`. */
+  /** For example `User:alice`, `User:*` or `Group:sales`. */
   readonly principal: string;
   /** An IP address, a subnet such as `10.0.0.0/8`, or `*`. */
   readonly host: string;

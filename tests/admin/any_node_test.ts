@@ -259,7 +259,7 @@ test.each(
     expect((await askWhenReady(cluster, id, method, `${path}${path.includes("?") ? "&" : "?"}timeoutMs=20000`, body)).status).toBe(200);
     expect(handle).toHaveBeenCalled();
     for (const [, { connection, deadline, services }] of handle.mock.calls as [unknown, RequestContext][]) {
-      expect(connection).toMatchObject({ principal: "User:ANONYMOUS", remote: { host: "127.0.0.1" } });
+      expect(connection).toMatchObject({ principal: "User:ANONYMOUS", groups: "", remote: { host: "127.0.0.1" } });
       expect(deadline.at - services.io.clock.mono()).toBeLessThanOrEqual(20_000);
     }
   }
@@ -270,7 +270,7 @@ test("concurrent requests keep their principals when they are forwarded", async 
   await produce(cluster, 1, [{ partition: 2, value: "a" }]);
   using handle = spyOn(HANDLERS.find((handler) => handler.api.name === "ListOffsets")!, "handle");
   const { services } = cluster.node(1);
-  const callers = ["User:a", "User:b"].map((principal, port) => ({ principal, remote: { host: "10.0.0.7", port } }));
+  const callers = ["User:a", "User:b"].map((principal, port) => ({ principal, groups: "", remote: { host: "10.0.0.7", port } }));
   const deadline = services.io.deadlines.in("test", 30_000);
   await Promise.all(callers.map((caller) => leaderOffsets(services, [{ topic: "tea", partition: 2 }], LATEST, { caller, deadline })));
   expect(handle.mock.calls.map(([, { connection }]) => connection)).toMatchObject(

@@ -16,7 +16,10 @@ function reader() {
   const deadlines = createDeadlines(time.clock, time.timers);
   const memory = new MemoryBudget(512 * 1024 * 1024, deadlines);
   const send = (user: string, body: Body, handle: (body: Uint8Array) => Promise<Response> = async () => new Response()) => {
-    const call = { caller: { principal: `User:${user}`, remote: { host: "a", port: 1 } }, deadline: deadlines.in("test", 60_000) };
+    const call = {
+      caller: { principal: `User:${user}`, groups: "", remote: { host: "a", port: 1 } },
+      deadline: deadlines.in("test", 60_000),
+    };
     return withBody({ io: { clock: time.clock, deadlines }, memory }, new Request("http://a", { method: "POST", body }), call, handle)
       .catch((error: BodyRefused) => new Response(null, { status: HTTP_PROBLEMS[error.problem].status }));
   };

@@ -23,6 +23,7 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
   electLeaders: "`loseRecords` is the confirmation of an unclean election",
   ensureQueue: "adds, and keeps the positions",
   ensureTopic: "never changes an existing topic",
+  finishSignOn: "adds",
   listPermissions: "changes nothing",
   openSession: "adds",
   pinTopic: "can be undone",

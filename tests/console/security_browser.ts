@@ -10,9 +10,10 @@ import { checkView, consoleUrl, openConsole, submitLoss } from "./support.ts";
 
 const HOSTILE = "<img src=x onerror=alert(1)>/%2F\u202e";
 
-const start = (settings = {}) =>
+const start = (settings = {}, tls = false) =>
   Broker.start({
     storage: "memory",
+    tls,
     admin: "127.0.0.1:0",
     topics: ["orders", "salaries"],
     users: { admin: "admin-secret", alice: "alice-secret" },
@@ -41,8 +42,8 @@ test("an administrator creates a user with ACLs and a quota, and deletes them", 
 
   await press(page, "Create user");
   await fill(page, "Name", HOSTILE);
-  for (const label of ["Password", "Password again"]) await fill(page, label, "secret");
   await press(page, "Create");
+  await press(page, "Close");
   await page.getByRole("cell", { name: HOSTILE, exact: true }).waitFor();
   await checkView(page, "users");
   await press(page, `Delete ${HOSTILE}`);
@@ -53,11 +54,13 @@ test("an administrator creates a user with ACLs and a quota, and deletes them", 
   await page.getByRole("link", { name: "ACLs", exact: true }).click();
   await press(page, "Add ACLs");
   await page.getByLabel("Role").selectOption("consumer");
-  for (const [label, text] of Object.entries({ User: "billing", Topic: "ord", Group: "bill" })) await fill(page, label, text);
+  for (const [label, text] of Object.entries({ User: "billing", Topic: "ord", "Consumer group": "bill" })) await fill(page, label, text);
   await page.getByLabel("Names are prefixes").check();
+  await page.getByText('There is no user "billing" with a password').waitFor();
   await checkView(page, "add-acls");
   await press(page, "Add");
   await page.getByRole("cell", { name: 'groups that start with "bill"', exact: true }).waitFor();
+  expect(await page.getByText("Unknown user").count()).toBe(2);
   await checkView(page, "acls");
   await press(page, 'Delete: Allow User:billing "read" on groups that start with "bill"');
   await submitLoss(page, "Delete ACL", "Deletes 1 ACL");
@@ -81,6 +84,28 @@ test("an administrator creates a user with ACLs and a quota, and deletes them", 
   await press(page, 'Delete quota of user "billing"');
   await press(page, "Delete quota");
   await page.getByText("No quotas").waitFor();
+});
+
+test("http:// leads to the console with TLS, where a new user gets a password and then access", async () => {
+  await using broker = await start({}, true);
+  const { port } = broker.adminAddress!;
+  const options = { ignoreHTTPSErrors: true, permissions: ["clipboard-read", "clipboard-write"] };
+  await using page = await openConsole(`http://127.0.0.1:${port}/#/security`, options);
+  expect(page.url()).toBe(`https://127.0.0.1:${port}/#/security`);
+  await logIn(page, "admin");
+  await press(page, "Create user");
+  await fill(page, "Name", "shop");
+  await press(page, "Create");
+  await press(page, "Copy password");
+  await page.getByText("Copied").waitFor();
+  const password = await page.evaluate<string>("navigator.clipboard.readText()");
+  await checkView(page, "new-user");
+  await press(page, "Grant access");
+  await fill(page, "Topic", "orders");
+  await press(page, "Add");
+  await page.getByRole("cell", { name: "User:shop", exact: true }).waitFor();
+  expect(await page.content()).not.toContain(password);
+  expect((await send(port, basic("shop", password), "GET /v1/topics/orders", undefined, { ca: broker.ca })).status).toBe(200);
 });
 
 test("a user sees only what the ACLs allow, until the password changes", async () => {

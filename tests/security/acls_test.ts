@@ -54,7 +54,7 @@ afterAll(async () => {
 const ledByNode2 = (name: string) => ({ name, numPartitions: -1, replicationFactor: -1, assignments: [{ brokerIds: [2, 1, 3] }] });
 const producing = (name: string, batch = records) => ({ acks: -1, topicData: [{ name, partitionData: [{ records: batch }] }] });
 const fetching = (...names: string[]) => ({ topics: names.map((topic) => ({ topic, partitions: [{ partitionMaxBytes: 1_000 }] })) });
-const callerOf = (name: string, host = "10.0.0.7"): Caller => ({ principal: `User:${name}`, remote: { host, port: 1 } });
+const callerOf = (name: string, host = "10.0.0.7"): Caller => ({ principal: `User:${name}`, groups: "", remote: { host, port: 1 } });
 const soon = () => cluster.node(1).services.io.deadlines.in("test", 30_000);
 
 /** Sends a request to node 1 as an anonymous client. */

@@ -1,6 +1,7 @@
 /** Tests the cache of the authorizer and its log of denials. */
 import { expect, test } from "bun:test";
 import { Authorizer, NODE_CALLER } from "../../lib/broker/mod.ts";
+import { groupSetOf } from "../../lib/broker/security/login/groups.ts";
 import { NodeSettings } from "../../lib/config/mod.ts";
 import { STANDARD_AUTHORIZER } from "../../lib/config/security/acl_settings.ts";
 import type { Controller } from "../../lib/controller/types.ts";
@@ -9,7 +10,7 @@ import { useLog } from "../node/orders.ts";
 import { added, removed } from "./acls.ts";
 
 const collectLog = useLog();
-const user = (name: string, host = "10.0.0.7") => ({ principal: `User:${name}`, remote: { host, port: 1 } });
+const user = (name: string, host = "10.0.0.7") => ({ principal: `User:${name}`, groups: "", remote: { host, port: 1 } });
 const ALICE = user("alice");
 
 function setUp(authorizerLogOnly = false) {
@@ -19,7 +20,7 @@ function setUp(authorizerLogOnly = false) {
     ...new NodeSettings().values,
     authorizerClassName: STANDARD_AUTHORIZER,
     authorizerLogOnly,
-    superUsers: "User:a; User:b",
+    superUsers: "User:a; User:b; Group:root",
   };
   const authorizer = new Authorizer(time, { image } as unknown as Controller, settings as NodeSettings["values"]);
   return { time, image, authorizer, lines: collectLog().lines };
@@ -48,6 +49,22 @@ test("a cached decision applies to no other user, host, operation or resource", 
     authorizer.allows(caller, "read", "group", "orders"),
     authorizer.allows(caller, "read", "topic", "null"),
   ]).not.toContain(true);
+});
+
+test("groups allow and deny, and tokens of one user with different groups share no cached decision", () => {
+  const { image, authorizer } = setUp();
+  const callers = [["sales"], [], ["sales", "interns"], ["interns"], ["root", "interns"]]
+    .map((names) => ({ ...ALICE, groups: groupSetOf(names.map((name) => `Group:${name}`)) }));
+  const mayRead = () => callers.map((caller) => authorizer.allows(caller, "read", "topic", "orders"));
+  const hasAny = () => callers.map((caller) => authorizer.hasAnyPermission(caller));
+  const onlyRoot = [false, false, false, false, true];
+  expect([mayRead(), hasAny(), callers.map((caller) => authorizer.isAdministrator(caller))]).toEqual([onlyRoot, onlyRoot, onlyRoot]);
+  image.access.replay(added({ principal: "Group:sales" }));
+  image.access.replay(added({ principal: "Group:interns", permission: "deny" }));
+  expect(mayRead()).toEqual([true, false, false, false, true]);
+  expect(callers.map((caller) => authorizer.allowsAny(caller, "read", "topic"))).toEqual(mayRead());
+  expect(hasAny()).toEqual([true, false, true, false, true]);
+  expect(authorizer.allows(user("Group:sales"), "read", "topic", "orders")).toBe(false);
 });
 
 test("super users and nodes need no ACL", () => {

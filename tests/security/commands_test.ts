@@ -74,6 +74,16 @@ test("acl: a user may read one topic and nothing else, and check explains why", 
   expect(await admin("acl", "remove", "guest", "--yes")).toMatchObject(failure("No such ACL"));
 });
 
+test("acl: an unknown user and a group without effect get a note, and check knows groups", async () => {
+  const add = async (user: string) => (await admin("acl", "add", user, "topic/notes", "-o", "read")).error;
+  expect(await add("guest")).toBe("Added 1 ACL\n");
+  expect(await add("geust")).toContain('There is no user "geust" with a password');
+  expect(await add("Group:cn=a,ou=b")).toContain("ACLs for groups have no effect");
+  expect(await add("Group:*")).toContain("is no wildcard");
+  const { out } = await admin("acl", "check", "kim", "read", "topic/notes", "--member-of", "sales; cn=a,ou=b");
+  expect(out).toBe('Allowed: an ACL allows "read" on topic/notes to Group:cn=a,ou=b\n');
+});
+
 test("quota: set, list and unset", async () => {
   const list = async () => JSON.parse((await admin("quota", "list", "--json")).out);
   const entity = ["--user", "carol", "--default-client-id"];
@@ -94,6 +104,7 @@ test("HTTP commands use the same login, and health needs none", async () => {
   expect(await as("guest", "guest-secret")("cluster", "verify")).toMatchObject(failure('User:guest lacks the permission "alter"'));
   expect(await as("admin", "wrong")("cluster", "verify")).toMatchObject(failure("password"));
   expect(await as("admin", "wrong")("cluster", "verify", "--url", adminAddress())).toMatchObject(failure("--command-config FILE"));
+  expect(await admin("cluster", "verify", "--url", `http://${adminAddress()}`)).toMatchObject(failure("needs https://", 69));
   expect(await runWith({ isReal: true }, "health", "--url", adminAddress())).toMatchObject({ code: 0, out: "ok\n" });
 });
 

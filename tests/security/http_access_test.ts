@@ -119,6 +119,9 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
 const WITHOUT_RULE = [
   "openSession",
   "closeSession",
+  "getSignOn",
+  "startSignOn",
+  "finishSignOn",
   "listPermissions",
   "getMe",
   "listGroups",
@@ -207,7 +210,7 @@ describe("NATS CVE-2025-30215", () => {
         cluster.node(1).services.nodeRequests!,
         nodeId(2),
         { method, url: `http://localhost${path}`, body: JSON.stringify(body) ?? "" },
-        { caller: { principal: "User:alice", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() },
+        { caller: { principal: "User:alice", groups: "", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() },
       );
       const isForwardable = /\/(?:logs|records|producers|groups|transactions|configs|queues)\b/.test(path) &&
         !["searchRecords", "receiveRecords", "acknowledgeRecords"].includes(id);
@@ -235,7 +238,7 @@ test("the status of the bucket names only the topics that the caller may describ
 test("the leader checks the permission for a step of a search", async () => {
   await grant([]);
   const request = { method: "GET", url: "http://localhost/v1/topics/tea/scan?cursor=x&waitMs=0", body: "" };
-  const call = { caller: { principal: "User:alice", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() };
+  const call = { caller: { principal: "User:alice", groups: "", remote: { host: "127.0.0.1", port: 1 } }, deadline: deadline() };
   expect((await forwardHttp(cluster.node(1).services.nodeRequests!, nodeId(2), request, call)).status).toBe(403);
 });
 

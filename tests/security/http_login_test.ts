@@ -193,7 +193,7 @@ describe("operations", () => {
     })).body.acls;
     expect(allow).toEqual({ ...read, resourceName: "t", patternType: "prefixed", host: "*", permission: "allow" });
     const check = async (query: object) => (await node.ask(ADMIN, `GET /v1/acls/check?${new URLSearchParams({ ...read, ...query })}`)).body;
-    expect(await check({ resourceName: "tea" })).toEqual({ isAllowed: true, reason: "acl", acl: allow, isEnforced: true });
+    expect(await check({ resourceName: "tea" })).toEqual({ isAllowed: true, reason: "acl", acl: allow, note: null, isEnforced: true });
     expect(await check({ resourceName: "tea", host: "10.0.0.1" })).toMatchObject({ isAllowed: false, acl: deny });
     expect(await check({ resourceName: "milk" })).toMatchObject({ isAllowed: false, reason: "no-acls", acl: null });
 

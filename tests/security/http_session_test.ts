@@ -20,10 +20,10 @@ test("a session expires with its token or after 12 hours, and a user has a limit
   let now = 0;
   const sessions = new Sessions({ mono: () => now }, { fingerprintOf: () => "" });
   const open = (id: string, principal: string, lifetimeMs = Infinity) =>
-    sessions.open(id, { ok: true, principal, lifetimeMs, storedUser: null });
+    sessions.open(id, { ok: true, principal, groups: "", lifetimeMs, storedUser: null });
   open("token", "User:a", 1_000);
   for (let id = 0; id <= SESSIONS_PER_USER_MAX; id++) open(String(id), "User:b");
-  const principals = () => ["token", "0", "1"].map((id) => sessions.principalOf(id));
+  const principals = () => ["token", "0", "1"].map((id) => sessions.identityOf(id)?.principal ?? null);
   expect(principals()).toEqual(["User:a", null, "User:b"]);
   now = 1_000;
   expect(principals()).toEqual([null, null, "User:b"]);

@@ -24,6 +24,7 @@ import {
   Writer,
 } from "../../lib/protocol/mod.ts";
 import { type AccessRecord, AccessState } from "../../lib/state/access/mod.ts";
+import { VERSION_FEATURE, VERSION_LEVEL_MAX } from "../../lib/state/mod.ts";
 import { FakeBackpressure, FakeSocket } from "../broker/fake_socket.ts";
 import { join } from "../broker/harness.ts";
 import { ManualTime } from "../io/manual_time.ts";
@@ -33,14 +34,14 @@ export const PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginMo
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const text = (message: Uint8Array): string => new TextDecoder().decode(message);
 
-/** Stands for all APIs that need a login. Returns the caller's principal as the cluster id. */
+/** Stands for all APIs that need a login. Returns the caller's principal and groups as the cluster id. */
 const whoAmI = handler({
   api: DescribeCluster,
   access: anyone(),
   handle: (_request, { connection }) => ({
     errorCode: 0,
     errorMessage: null,
-    clusterId: connection.principal,
+    clusterId: connection.principal + connection.groups,
     controllerId: 1,
     brokers: [],
   }),
@@ -57,7 +58,8 @@ export class LoginPort {
   readonly lines: string[] = [];
   readonly fatal: string[] = [];
   /** Answers the broker's HTTP requests. */
-  respond: (request: Request) => Response = () => new Response(null, { status: 404 });
+  respond: (request: Request) => Response | Promise<Response> = () => new Response(null, { status: 404 });
+  readonly features = new Map([[VERSION_FEATURE, VERSION_LEVEL_MAX]]);
   readonly #image;
   readonly #onApplied: ((delta: unknown, image: unknown) => void)[] = [];
   #accept!: (socket: Socket) => SocketHandler;
@@ -73,7 +75,7 @@ export class LoginPort {
     const net = { ...real.net, listen, fetch: async (request: Request) => this.respond(request) };
     const io = this.io = { ...real, clock, timers, deadlines: createDeadlines(clock, timers), net };
     const brokers = new Map([[1, { id: 1, directoryId }]]);
-    const image = this.#image = { features: new Map(), index: 1, access: new AccessState(), clusterId: "cluster", brokers };
+    const image = this.#image = { features: this.features, index: 1, access: new AccessState(), clusterId: "cluster", brokers };
     const onApplied = (listener: () => void) => (this.#onApplied.push(listener), { cancel() {} });
     const controller = { image, onApplied, current: async () => true } as unknown as Services["controller"];
     this.logins = new Logins(io, config, controller);

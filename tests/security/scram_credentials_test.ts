@@ -85,7 +85,7 @@ test("the changes of each user succeed or fail together, and DescribeUserScramCr
     ["admin", [{ mechanism: 2, iterations: 4096 }]],
     ["good", [{ mechanism: 2, iterations: 5000 }]],
   ]);
-  const call = { ...callOf(node), caller: { principal: "User:admin", remote: NO_ADDRESS } };
+  const call = { ...callOf(node), caller: { principal: "User:admin", groups: "", remote: NO_ADDRESS } };
   const error = await node.services.execute(CreateDelegationToken, 1, {} as never, call, ({ errorCode }) => errorName(errorCode));
   expect(error).toBe("DELEGATION_TOKEN_AUTH_DISABLED");
 });

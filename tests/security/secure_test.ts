@@ -97,6 +97,9 @@ test("CVE-2026-33558: serve --secure admits only the first user, and shows no se
     KAFKA_SSL_TRUSTSTORE_PASSWORD: "planted-1",
     KAFKA_LISTENER_NAME_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG:
       'org.apache.kafka.common.security.plain.PlainLoginModule required user_a="planted-2";',
+    KAFKA_ADMIN_SSO_CLIENT_ID: "console",
+    KAFKA_ADMIN_SSO_CLIENT_SECRET: "planted-5",
+    KAFKA_SASL_OAUTHBEARER_EXPECTED_ISSUER: "https://id.example",
     KAFKA_MISSPELLED_PASWORD: "planted-3",
   };
   const words = ["serve", "--secure", "--data", data, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-level", "debug"];
@@ -107,6 +110,7 @@ test("CVE-2026-33558: serve --secure admits only the first user, and shows no se
     const { text } = await linesUntil(node.stdout, /Barnabas is ready/);
     const [, bootstrapServers = "", url] = /clients on SASL_SSL:\/\/(\S+)\nConsole and HTTP admin on (https:\S+)/.exec(text) ?? [];
     for (const client of ["kcat -F", "Java", "kafkajs", "Python", "Go"]) expect(text).toContain(client);
+    expect(text).toContain(`Open ${url}/ and log in as "admin"`);
     const ca = await readFile(join(secrets, "ca.pem"), "utf8");
     const sasl = { mechanism: "PLAIN", username: "admin", password: "planted-4" } as const;
     await expect(Admin.connect({ bootstrapServers, ssl: { ca }, sasl })).rejects.toMatchObject({ error: "SASL_AUTHENTICATION_FAILED" });

@@ -62,7 +62,10 @@ test.each(Object.keys(SOURCES))(
       expect(await isServed(address, client("alice"), request)).toBe(true);
       expect(await isServed(address, client(), request)).toBe(false);
       expect(await isServed(address, { ...client("alice"), versions: ["TLSv1.2"] }, request)).toBe(false);
-      expect(await (await dial(address)).isAnswered(request)).toBe(false);
+      const plain = await dial(address);
+      plain.socket.write(Buffer.from(request));
+      await plain.closed;
+      expect(plain.text).toMatch(request === HEALTH ? /^HTTP\/1.1 400 [^]*use https:\/\/ instead of http:\/\/\n$/ : /^$/);
     }
     expect(node.traffic.peerEvents.get("badTls")).toBe(6);
   },

@@ -526,7 +526,10 @@ test("listenHttp() passes the session, follows new credentials, reports failures
     tls,
   );
   atEnd(() => listener.close());
-  expect(await (await dial(listener.address)).isAnswered("GET / HTTP/1.1\r\n\r\n")).toBe(false);
+  const plain = await dial(listener.address);
+  plain.socket.write(Buffer.from("GET / HTTP/1.1\r\nHost: [::1]:9644\r\n\r\n"));
+  await plain.closed;
+  expect(plain.text).toContain("307 Temporary Redirect\r\nlocation: https://[::1]:9644/\r\n");
   expect(await failure.promise).toMatch(/https:/);
   tls.credentials = ca.credentials("renewed");
   const client = await dial(listener.address, holding(ca.issue("alice")));

@@ -141,7 +141,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       controller: "error_mapping.ts converts its errors to Kafka's",
     },
     types: { raft: "status for DescribeQuorum", peers: "connections for forwarded requests" },
-    packages: { "re2js": "regular expressions of clients", "jose": "verifies the tokens of OAUTHBEARER" },
+    packages: { "re2js": "regular expressions of clients", "jose": "verifies the tokens of OAUTHBEARER", "oauth4webapi": "single sign-on" },
   },
   // ── features ──
   registry: {

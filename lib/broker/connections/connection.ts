@@ -20,6 +20,7 @@ import { FrameError, Produce, REQUEST_BYTES_MIN } from "../../protocol/mod.ts";
 import { apiKeyAt, FrameReader, type FrameSink } from "./frame_reader.ts";
 import { ANONYMOUS, clientOf, type ConnectionInfo } from "../call.ts";
 import { ConnectionLogin, type EarlyMemory } from "../security/login/connection_login.ts";
+import { NO_GROUPS } from "../security/login/groups.ts";
 import type { PeerEvent } from "./client_log.ts";
 import { Throttle } from "../security/quotas/throttle.ts";
 import { ReplyWriter, type UnsentTotal } from "./reply_writer.ts";
@@ -140,6 +141,7 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
       remote: socket.remote,
       local: socket.local,
       principal: ANONYMOUS,
+      groups: NO_GROUPS,
       clientSoftwareName: "",
       clientSoftwareVersion: "",
       clientId: null,
@@ -255,7 +257,7 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
       const size = `a request without records has ${length} bytes`;
       this.abort("badFrame", `${size}, but this node accepts ${plainFrameBytesMax}: split the request, or raise "memory.limit.bytes"`);
     } else if (
-      length > STRANGER_FRAME_BYTES_MAX && this.earlyBytesMax === undefined && !router.services.authorizer.hasAnyPermission(principal)
+      length > STRANGER_FRAME_BYTES_MAX && this.earlyBytesMax === undefined && !router.services.authorizer.hasAnyPermission(this.info)
     ) {
       this.abort("badFrame", `a request has ${length} bytes, but ${principal} has no permission at all: add an ACL`);
     }
@@ -424,7 +426,7 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
     const { budget, io, router } = this.#shared;
     if (this.isLight || !budget.shouldWait(this, this.#frames.isMidFrame && !this.#frames.hasBacklog)) return false;
     this.#waitsForMemory = true;
-    this.#isStranger = !router.services.authorizer.hasAnyPermission(this.info.principal);
+    this.#isStranger = !router.services.authorizer.hasAnyPermission(this.info);
     io.coveragePoint("broker.connection.waits_for_memory");
     this.#pause();
     budget.waitForRoom(this);

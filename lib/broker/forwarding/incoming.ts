@@ -158,7 +158,7 @@ class ForwardedRequest implements Origin {
   #hasResponded = false;
 
   constructor(sender: Sender, request: ForwardRequest, correlationId: number) {
-    const { id, connection, listener, isForwardingListener, host, port, principal, budgetMs } = request;
+    const { id, connection, listener, isForwardingListener, host, port, principal, groups, budgetMs } = request;
     this.#sender = sender;
     this.#id = id;
     // Requests without a connection have different callers, so they must not share their `info`.
@@ -175,12 +175,15 @@ class ForwardedRequest implements Origin {
         remote: { host, port },
         local: NO_ADDRESS,
         principal,
+        groups,
         clientSoftwareName: "",
         clientSoftwareVersion: "",
         clientId: null,
       };
       sender.clients.set(this.#clientKey, client = { info, requests: 0 });
     }
+    // The client may have logged in again while an earlier request is in progress.
+    client.info.groups = groups;
     client.requests++;
     this.client = client;
     this.info = client.info;

@@ -13,6 +13,7 @@ import {
   tagged,
 } from "../../protocol/mod.ts";
 import { ANONYMOUS } from "../call.ts";
+import { NO_GROUPS } from "../security/login/groups.ts";
 
 /** Connection type that a node announces in the handshake when it opens a connection for forwarding client requests. */
 export const PURPOSE = "clients";
@@ -50,6 +51,7 @@ export const Forward = api(
       request: records,
       /** Principal of the caller. Nodes of older versions do not send it. */
       principal: tagged(0, 1, string, ANONYMOUS),
+      groups: tagged(1, 9, string, NO_GROUPS),
     },
   }),
   message({

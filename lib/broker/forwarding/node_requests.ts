@@ -41,7 +41,7 @@ export class NodeRequests {
     apiVersion: number,
     request: Request,
     deadline: Deadline,
-    { principal, remote }: Caller = NODE_CALLER,
+    { principal, groups, remote }: Caller = NODE_CALLER,
     client?: Pick<ForwardedBy, "holdUntilSent"> & { whenInterrupted(fire: () => void): { cancel(): void } },
   ): Promise<Response> {
     if (!this.#outgoing.canReach(node)) throw new IoFailed(`send ${api.name} to`, `node ${node}`, "ENOTCONN");
@@ -50,7 +50,7 @@ export class NodeRequests {
     const context: ForwardedBy = {
       apiVersion,
       clientId: null,
-      connection: { id: OWN_CONNECTION_ID, listener: "", onlyBroker: null, principal, remote },
+      connection: { id: OWN_CONNECTION_ID, listener: "", onlyBroker: null, principal, groups, remote },
       deadline,
       services: this.#services,
       holdUntilSent: (bufferRef) => client !== undefined && isAwaited ? client.holdUntilSent(bufferRef) : bufferRef.release(),

@@ -21,7 +21,7 @@ import { Forward, Proceed, PURPOSE, Release, sizeProblem } from "./messages.ts";
 
 /** The fields of `RequestContext` that are needed to forward a request. */
 export interface ForwardedBy {
-  readonly connection: Pick<ConnectionInfo, "id" | "listener" | "onlyBroker" | "remote" | "principal">;
+  readonly connection: Pick<ConnectionInfo, "id" | "listener" | "onlyBroker" | "remote" | "principal" | "groups">;
   readonly clientId: string | null;
   readonly apiVersion: number;
   readonly deadline: Deadline;
@@ -98,6 +98,7 @@ export class OutgoingRequests {
       host: remote.host,
       port: remote.port,
       principal: context.connection.principal,
+      groups: context.connection.groups,
       metadataIndex: controller.image.index,
       budgetMs: Math.max(0, Math.floor(deadline.at - io.clock.mono())),
       request: encodeRequest(api, { apiVersion, correlationId: 0, clientId }, request, this.#writer),

@@ -1,7 +1,7 @@
 /** `barnabas acl`: lists, adds and removes ACLs, and explains a decision of the authorizer. */
 import { type Acl, ACL_OPERATIONS, type AclFilter, type AclOperation, CLUSTER_RESOURCE, WILDCARD } from "../../protocol/mod.ts";
 import type { Responses } from "../../admin/mod.ts";
-import { openApi, URL_FLAG } from "../http/api.ts";
+import { HttpApi, openApi, URL_FLAG } from "../http/api.ts";
 import { confirm, listed } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command, type CommandGroup } from "../framework/declare.ts";
@@ -15,7 +15,7 @@ type Pattern = Pick<Acl, "resourceType" | "resourceName" | "patternType">;
 const OPERATIONS = ACL_OPERATIONS.filter((name) => name !== "unknown" && name !== "any");
 const RESOURCE_FORM = "topic/NAME, group/NAME, transactional-id/NAME or cluster";
 const ACL_FIELDS = "principal, permission, operation, resourceType, resourceName, patternType, host";
-const USER = { label: "USER", help: 'a user name, a principal such as User:CN=app, or "*" for all users' } as const;
+const USER = { label: "USER", help: 'a user name, a principal such as User:CN=app or Group:sales, or "*" for all users' } as const;
 const RESOURCES = { label: "RESOURCE", help: `${RESOURCE_FORM}; a NAME that ends with "*" is a prefix`, many: true } as const;
 
 /** The operations that Kafka's `kafka-acls` chooses for its flags of the same names. */
@@ -71,6 +71,7 @@ const add = command({
   examples: [
     { command: "barnabas acl add alice topic/orders group/billing --consumer", does: "read one topic, in one group" },
     { command: "barnabas acl add shop 'topic/shop-*' --producer", does: "write to all topics with a prefix" },
+    { command: "barnabas acl add Group:sales topic/orders --operation read", does: "for all users whose token has this group" },
     { command: "barnabas acl add '*' topic/salaries --operation read --deny", does: "only super users may read this topic" },
   ],
   async run(context, { flags, args }) {
@@ -84,6 +85,8 @@ const add = command({
     await print(context, acls.filter((_, at) => outcomes[at]!.ok));
     outcomes.forEach(valueOf);
     context.out.note(`Added ${counted(acls.length, "ACL")}`);
+    const note = await noteAbout(context, entry.principal);
+    if (note) context.out.note(visible(note));
     if (flags.consumer && !flags.deny && !acls.some(({ resourceType }) => resourceType === "group")) {
       context.out.note("A consumer in a group also needs an ACL for group/NAME");
     }
@@ -133,13 +136,14 @@ const check = command({
   summary: "explain whether a user may perform an operation",
   details: "Works only with Barnabas. The exit code is 0 if the operation is allowed, and 1 if not.",
   connects: true,
-  json: "isAllowed, reason, acl (the ACL that decides), isEnforced",
+  json: "isAllowed, reason, acl (the ACL that decides), isEnforced, note",
   flags: {
     "host": { type: "string", value: "IP", help: "address of the user's client, for ACLs that name a host" },
+    "member-of": { type: "string", value: "GROUPS", help: "the groups in the user's token, separated by semicolons" },
     "url": URL_FLAG,
   },
   arguments: {
-    user: { label: "USER", help: "a user name, or a principal such as User:CN=app" },
+    user: { label: "USER", help: "a user name, or a principal such as User:CN=app or Group:sales" },
     operation: { label: "OPERATION", help: "for example read, write or describe", completes: OPERATIONS },
     resource: { label: "RESOURCE", help: RESOURCE_FORM },
   },
@@ -151,9 +155,11 @@ const check = command({
     if (patternType === "prefixed") throw new UsageError(`Invalid resource "${args.resource}": write a full name, not a prefix`);
     const query = new URLSearchParams({ principal: principalOf(args.user), operation, resourceType, resourceName });
     if (flags.host !== null) query.set("host", flags.host);
+    if (flags["member-of"] !== null) query.set("groups", flags["member-of"]);
     const api = await openApi(context, flags);
     const decision = await api.json<Responses.Decision>(`/v1/acls/check?${query}`, "isAllowed");
     await context.out.result(decision, () => `${decision.isAllowed ? "Allowed" : "Denied"}: ${visible(reasonOf(decision))}\n`);
+    if (decision.note) context.out.note(visible(decision.note));
     if (!decision.isEnforced) context.out.note("The broker does not enforce ACLs: it has no authorizer, or only logs denials");
     if (!decision.isAllowed && decision.acl === null) {
       const words = [args.user, args.resource].map((word) => /^[\w./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
@@ -165,17 +171,28 @@ const check = command({
 
 export const aclGroup: CommandGroup = { name: "acl", summary: "list, add, remove and check ACLs", commands: [list, add, remove, check] };
 
+/** Returns why the ACLs of a principal may apply to no client. Null also if the cluster has no HTTP API, such as Apache Kafka. */
+async function noteAbout(context: Context, principal: string): Promise<string | null> {
+  const query = new URLSearchParams({ principal, operation: "describe", resourceType: "cluster" });
+  try {
+    return (await new HttpApi(context, null).json<Responses.Decision>(`/v1/acls/check?${query}`, "isAllowed")).note;
+  } catch (error) {
+    if (error instanceof CommandFailed) return null;
+    throw error;
+  }
+}
+
 function reasonOf({ isAllowed, reason, acl }: Responses.Decision): string {
   if (acl !== null) {
     const from = acl.host === WILDCARD ? "" : ` from ${acl.host}`;
     return `an ACL ${isAllowed ? "allows" : "denies"} "${acl.operation}" on ${patternText(acl)} to ${acl.principal}${from}`;
   }
-  if (reason === "super-user") return 'the user is in "super.users"';
+  if (reason === "super-user") return 'the user or one of its groups is in "super.users"';
   if (reason === "no-match") return "the resource has ACLs, but none allows this operation to this user";
   return `the resource has no ACLs, and "allow.everyone.if.no.acl.found" is ${isAllowed}`;
 }
 
-const principalOf = (user: string): string => user.startsWith("User:") ? user : `User:${user}`;
+const principalOf = (user: string): string => /^(?:User|Group):/.test(user) ? user : `User:${user}`;
 
 function parsePattern(text: string): Pattern {
   if (text === "cluster") return { resourceType: "cluster", resourceName: CLUSTER_RESOURCE, patternType: "literal" };

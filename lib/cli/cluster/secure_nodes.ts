@@ -33,7 +33,7 @@ export async function secureNodes(
       await host.writeText(`${path}.properties`, `${text.trimEnd()}\nsecrets.dir=${secrets.replaceAll("\\", "\\\\")}\n`);
     }
   }
-  const [{ path }] = nodes as readonly [LocalNode];
+  const [{ path, ports }] = nodes as readonly [LocalNode];
   // Ignore problems here, because each node reports its own.
   const settings = assignments("set", flags.set, []);
   const { loaded } = await loadFor(host, { configFile: `${path}.properties`, settings, installation: new Map(), problems: [] });
@@ -49,5 +49,5 @@ export async function secureNodes(
     registryUrl: registryUrls.join() || null,
   };
   await writeClientFiles(host, target);
-  return { scheme, registryUrls, instructions: clientInstructions(target) };
+  return { scheme, registryUrls, instructions: clientInstructions(target, `${scheme}://${addressOf(ports.http)}`) };
 }

@@ -168,7 +168,7 @@ async function askNode(api: HttpApi, texts: Map<string, string>, problems: strin
 
 function readable(document: string): readonly string[] {
   const { paths = {} } = JSON.parse(document) as { readonly paths?: Readonly<Record<string, object>> };
-  return Object.entries(paths).filter(([path, verbs]) => "get" in verbs && !/[{}]|records|openapi|diagnosis|check/.test(path)).map((
+  return Object.entries(paths).filter(([path, verbs]) => "get" in verbs && !/[{}]|records|openapi|diagnosis|check|sso/.test(path)).map((
     [path],
   ) => path);
 }

@@ -1,5 +1,6 @@
 /** Sends requests to the HTTP listener of an admin API or a schema registry, with the user's login. */
 import { formatAddress, isLoopback, isWildcard, parseAddress } from "../../config/mod.ts";
+import { USE_HTTPS } from "../../io/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { UsageError } from "../framework/exit.ts";
 
@@ -30,7 +31,13 @@ export interface HttpReply {
 }
 
 /** Sends a request with the certificates and the login of the client properties. @throws {Error} if there is no response. */
-export async function sendToUrl({ host, io, clientOptions }: Context, url: string, timeoutMs: number, change?: HttpChange) {
+export async function sendToUrl(context: Context, url: string, timeoutMs: number, change?: HttpChange) {
+  const reply = await send(context, url, timeoutMs, change);
+  if (reply.text === USE_HTTPS) throw new Error("the port needs https://");
+  return reply;
+}
+
+async function send({ host, io, clientOptions }: Context, url: string, timeoutMs: number, change?: HttpChange) {
   const { ssl, sasl } = clientOptions;
   const headers = change?.body === undefined ? {} : { "content-type": "application/json" };
   const sent = change && { method: change.method, ...change.body && { body: JSON.stringify(change.body) } };

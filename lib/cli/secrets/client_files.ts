@@ -58,14 +58,22 @@ async function mayWrite(host: HostProcess, path: string): Promise<boolean> {
   return text === "" || text.startsWith(HEADER.trimEnd());
 }
 
-export function clientInstructions({ directory, user, bootstrap }: ClientTarget & { readonly bootstrap: string }): string {
+const consoleInstructions = (url: string, { directory, user }: ClientTarget): string =>
+  `Console
+  Open ${url}/ and log in as ${JSON.stringify(user)} with that password.
+  The browser warns until you import ${directory}/${SECRET_FILES.certificate} as a certificate authority in its settings.
+`;
+
+/** @param consoleUrl null if the HTTP listener is off. */
+export function clientInstructions(target: ClientTarget & { readonly bootstrap: string }, consoleUrl: string | null): string {
+  const { directory, user, bootstrap } = target;
   const inShell = (name: string) => shellWord(`${directory}/${name}`);
   const [ca, name, servers] = [`${directory}/${SECRET_FILES.certificate}`, user, bootstrap].map((text) => JSON.stringify(text));
   const brokers = bootstrap.split(",").map((address) => JSON.stringify(address)).join(", ");
   return `
 Clients log in as ${name} with ${MECHANISM} over TLS. The password is in ${directory}/${SECRET_FILES.password}
 
-barnabas
+${consoleUrl === null ? "" : consoleInstructions(consoleUrl, target)}barnabas
   export BARNABAS_COMMAND_CONFIG=${inShell("client.properties")}
 kcat
   kcat -F ${inShell("kcat.conf")} -L

@@ -147,8 +147,9 @@ async function introduceClients(host: HostProcess, node: RunningNode, { secrets,
     bootstrap: formatAddress(name, advertised?.port || bound.port),
     registryUrl: urlOf(node.registryAddress),
   };
+  const instructions = clientInstructions(target, urlOf(node.adminAddress));
   // The broker runs already, and is usable without these files.
-  return await writeClientFiles(host, target).then(() => clientInstructions(target), (error: Error) => `${error.message}\n`);
+  return await writeClientFiles(host, target).then(() => instructions, (error: Error) => `${error.message}\n`);
 }
 
 /** Loads the key stores and trust stores, and returns the reason why a start would refuse them. */

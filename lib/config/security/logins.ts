@@ -1,5 +1,6 @@
 /** Derives from the `sasl.*` settings how clients log in on each listener. */
 import {
+  GROUP_PREFIX,
   InvalidJaas,
   type JaasModule,
   parseJaasConfig,
@@ -17,15 +18,29 @@ export interface LoginRules {
   readonly fixedUsers: readonly { readonly user: string; readonly password: string }[];
   /** Null if the listener accepts no tokens. */
   readonly tokens: TokenRules | null;
+  /** Only the HTTP listener can have single sign-on. */
+  readonly signOn?: SignOnRules | null;
 }
 
-export interface TokenRules {
+export interface ClaimRules {
+  readonly issuer: string;
+  readonly userClaim: string;
+  /** Empty if groups are ignored. */
+  readonly groupsClaim: string;
+  readonly clockSkewSeconds: number;
+}
+
+export interface TokenRules extends ClaimRules {
   readonly keysUrl: string;
   readonly refreshMs: number;
-  readonly issuer: string;
   readonly audience: readonly string[];
-  readonly userClaim: string;
-  readonly clockSkewSeconds: number;
+}
+
+export interface SignOnRules extends ClaimRules {
+  readonly clientId: string;
+  /** Empty for a public client. */
+  readonly clientSecret: string;
+  readonly scopes: readonly string[];
 }
 
 /** Java would replace such a password with a system property. Taken literally, it is easy to guess. */
@@ -52,6 +67,10 @@ export function loginRulesOf(config: NodeSettings, problems: string[] = []): Rea
   return rules.set(ADMIN_LISTENER, httpRulesOf(config, [...rules.values()], reporter(ADMIN_LISTENER)));
 }
 
+/** Returns whether a login on any listener can have groups. */
+export const hasGroups = (rules: ReadonlyMap<string, LoginRules>): boolean =>
+  rules.values().some(({ tokens, signOn }) => Boolean(tokens?.groupsClaim || signOn?.groupsClaim));
+
 /** Returns the names of the Kafka listeners on which clients must log in. */
 export function saslListenersOf(settings: BrokerSettings): readonly string[] {
   const planned = parseListeners(settings);
@@ -62,7 +81,12 @@ export function saslListenersOf(settings: BrokerSettings): readonly string[] {
 export function loginProblems(config: NodeSettings): readonly string[] {
   const { values } = config;
   const problems: string[] = [];
-  if (saslListenersOf(values).length > 0 || usesSasl(adminProtocolOf(values))) loginRulesOf(config, problems);
+  if (saslListenersOf(values).length > 0 || usesSasl(adminProtocolOf(values)) || wantsSignOn(values)) loginRulesOf(config, problems);
+  const hasSuperGroup = values.superUsers.split(";").some((name) => name.trim().startsWith(GROUP_PREFIX));
+  // A node that accepts no tokens still gets groups with forwarded requests.
+  if (hasSuperGroup && values.saslOauthbearerGroupsClaimName === "" && !hasGroups(loginRulesOf(config))) {
+    problems.push('Cannot use a group in "super.users", because no user has groups: set "sasl.oauthbearer.groups.claim.name"');
+  }
   const principal = `User:${values.bootstrapUserName}`;
   if (values.bootstrapUserPassword === "") {
     if (values.bootstrapUserReset) problems.push('Cannot reset the first user without a password: set "bootstrap.user.password"');
@@ -95,6 +119,7 @@ function httpRulesOf(config: NodeSettings, others: readonly LoginRules[], report
     mechanisms: enabled.filter((mechanism) => mechanism !== "OAUTHBEARER" || tokens !== null),
     fixedUsers: hasUsers ? fixedUsersOf(config, ADMIN_LISTENER, report) : others.flatMap(({ fixedUsers }) => fixedUsers),
     tokens,
+    signOn: signOnRulesOf(values, tokens, report),
   };
 }
 
@@ -143,12 +168,33 @@ function tokenRulesOf(values: BrokerSettings, report: Report): TokenRules | null
     report(`OAUTHBEARER would accept forged tokens, or tokens for other services. Set ${missing.join(" and ")}`);
     return null;
   }
-  return {
-    keysUrl,
-    issuer,
-    audience,
-    refreshMs: toNumberOrInfinity(values.saslOauthbearerJwksEndpointRefreshMs),
-    userClaim: values.saslOauthbearerSubClaimName,
-    clockSkewSeconds: values.saslOauthbearerClockSkewSeconds,
+  return { ...claimRulesOf(values), keysUrl, audience, refreshMs: toNumberOrInfinity(values.saslOauthbearerJwksEndpointRefreshMs) };
+}
+
+const claimRulesOf = (values: BrokerSettings): ClaimRules => ({
+  issuer: values.saslOauthbearerExpectedIssuer,
+  userClaim: values.saslOauthbearerSubClaimName,
+  groupsClaim: values.saslOauthbearerGroupsClaimName,
+  clockSkewSeconds: values.saslOauthbearerClockSkewSeconds,
+});
+
+const wantsSignOn = (values: BrokerSettings): boolean =>
+  [values.adminSsoClientId, values.adminSsoClientSecret, values.adminSsoUserClaimName].some((value) => value !== "");
+
+/** @param tokens name the provider if only a Kafka listener has its settings. */
+function signOnRulesOf(values: BrokerSettings, tokens: TokenRules | null, report: Report): SignOnRules | null {
+  if (!wantsSignOn(values)) return null;
+  const { adminSsoClientId: clientId, adminSsoClientSecret: clientSecret, adminSsoScopes: scopes } = values;
+  const claims = values.saslOauthbearerExpectedIssuer === "" && tokens !== null ? tokens : claimRulesOf(values);
+  const required = {
+    '"admin.sso.client.id"': clientId !== "",
+    'the URL of the provider in "sasl.oauthbearer.expected.issuer"': /^https?:/.test(claims.issuer) && URL.canParse(claims.issuer),
+    'openid in "admin.sso.scopes", which are separated by commas': scopes.includes("openid"),
+    '"authorizer.class.name", or every account of the provider could do everything': values.authorizerClassName !== "",
   };
+  const missing = Object.entries(required).filter(([, isSet]) => !isSet);
+  for (const [need] of missing) report(`single sign-on needs ${need}`);
+  if (missing.length > 0) return null;
+  const groupsClaim = values.saslOauthbearerGroupsClaimName || claims.groupsClaim;
+  return { ...claims, userClaim: values.adminSsoUserClaimName || claims.userClaim, groupsClaim, clientId, clientSecret, scopes };
 }

@@ -43,6 +43,18 @@ export const saslSettings = [
     kafka: "can be told to skip this check",
   }),
   text("sasl.oauthbearer.sub.claim.name", "sub", "Claim that contains the user name", perListener),
+  text("sasl.oauthbearer.groups.claim.name", "", "Claim with the groups that ACLs can name, for example groups or realm_access.roles", {
+    ...perListener,
+    own: true,
+  }),
+  text("admin.sso.client.id", "", "Id of the console at the provider in `sasl.oauthbearer.expected.issuer`. Turns single sign-on on", {
+    own: true,
+  }),
+  password("admin.sso.client.secret", "", "Secret of the console at the identity provider. Empty for a public client", { own: true }),
+  list("admin.sso.scopes", ["openid", "profile", "email"], "Scopes that single sign-on asks for", { own: true }),
+  text("admin.sso.user.claim.name", "", "Claim with the user name in single sign-on. The default is `sasl.oauthbearer.sub.claim.name`", {
+    own: true,
+  }),
   int("sasl.oauthbearer.clock.skew.seconds", 30, "Tolerance for the times in a token", { ...perListener, min: 0 }),
   durationMs("connections.max.reauth.ms", 0, "Time after which a connection must log in again. With 0, only a token's expiry ends it", {
     ...perListener,

@@ -11,6 +11,7 @@ import { realClock, realTimers } from "./clock.ts";
 import type { MemoryRelief } from "./garbage.ts";
 import { defaultGateways } from "./gateways.ts";
 import { HostNames } from "./host_names.ts";
+import { useHttpsResponse } from "./http/messages.ts";
 import { HttpServer } from "./http/server.ts";
 import { SocketLimits } from "./libc.ts";
 import { openFilesLimit } from "./proc.ts";
@@ -18,6 +19,7 @@ import { isBun } from "./runtime.ts";
 import { type Accept, failed, isIpAddress } from "./tcp.ts";
 import { bunTcp } from "./tcp_bun.ts";
 import { nodeTcp } from "./tcp_node.ts";
+import type { PlaintextAnswer } from "./tls.ts";
 import { readKeyFile } from "./tls_files.ts";
 
 export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null, memoryBytes = Infinity): Net {
@@ -26,15 +28,15 @@ export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null,
   const hostNames = new HostNames();
   const node = nodeTcp(relief, ids, isBun ? hostNames : null, socketLimits);
   const tcp = isBun ? bunTcp(relief, hostNames, ids, socketLimits) : node;
-  const acceptorOf = async (tls: TlsServer) => new (await import("./tls.ts")).TlsAcceptor(tls);
+  const acceptorOf = async (tls: TlsServer, answer?: PlaintextAnswer) => new (await import("./tls.ts")).TlsAcceptor(tls, undefined, answer);
   const dialTls = async (address: Address, open: Accept, tls: TlsClient, abandoned: AbortSignal) => {
     const { connectTls } = await import("./tls.ts");
     abandoned.throwIfAborted();
     return await node.dialTls(address, open, (net) => connectTls(net, address.host, tls), abandoned);
   };
-  const listen: Net["listen"] = async (address, accept, deadline, tls) => {
+  const listen = async (address: Address, accept: Accept, deadline: Deadline, tls?: TlsServer, answer?: PlaintextAnswer) => {
     await checkHost(address, deadline, deadlines);
-    return await (tls === undefined ? tcp.listen(address, accept) : node.listen(address, accept, await acceptorOf(tls)));
+    return await (tls === undefined ? tcp.listen(address, accept) : node.listen(address, accept, await acceptorOf(tls, answer)));
   };
   return {
     socketsMax: openFilesLimit() ?? Infinity,
@@ -63,7 +65,7 @@ export function createRealNet(deadlines: Deadlines, relief: MemoryRelief | null,
 
     async listenHttp(address, serve, deadline, tls, limits = { connectionsMax: Infinity, bufferedBytesMax: Infinity }) {
       const server = new HttpServer({ clock: realClock, timers: realTimers }, serve, limits, tls?.onFailure);
-      const listener = await listen(address, (socket) => server.accept(socket), deadline, tls);
+      const listener = await listen(address, (socket) => server.accept(socket), deadline, tls, useHttpsResponse);
       return {
         address: listener.address,
         close() {

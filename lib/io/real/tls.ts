@@ -40,10 +40,14 @@ const HELLO_RECORDS_MAX = 64;
 /** Receives the connection after the handshake, or the reason of the failure. Null means that the client left without sending anything. */
 type Done = (result: Secured | string | null) => void;
 
+/** Returns the response to a client whose first bytes are not TLS, or null. */
+export type PlaintextAnswer = (start: Buffer) => string | null;
+
 /** Runs the server's side of the handshakes of one listener. The listener limits their number. */
 export class TlsAcceptor {
   readonly #options: TlsServer;
   readonly #handshakeMs: number;
+  readonly #answerPlaintext: PlaintextAnswer | undefined;
   #current: { readonly credentials: TlsCredentials; readonly server: Server };
   readonly #unfinished = new Map<NetSocket, Done>();
   /** Connections whose ClientHello has arrived, oldest first. */
@@ -56,7 +60,8 @@ export class TlsAcceptor {
   readonly #verified = new Set<string>();
 
   /** @throws {InvalidCredentials} */
-  constructor(options: TlsServer, handshakeMs = HANDSHAKE_MS) {
+  constructor(options: TlsServer, handshakeMs = HANDSHAKE_MS, answerPlaintext?: PlaintextAnswer) {
+    this.#answerPlaintext = answerPlaintext;
     this.#options = options;
     this.#handshakeMs = handshakeMs;
     this.#current = this.#serverFor(options.credentials);
@@ -83,9 +88,7 @@ export class TlsAcceptor {
         this.#finish(tcp, { stream: tcp.off("data", onData), reasonOf, setReading() {} });
         return void tcp.unshift(hello);
       }
-      if (hello[0] !== HANDSHAKE_RECORD) {
-        return this.#finish(tcp, "the client does not use TLS. Set its security.protocol to SSL or SASL_SSL, or use https:// for HTTP");
-      }
+      if (hello[0] !== HANDSHAKE_RECORD) return this.#refusePlaintext(tcp.off("data", onData), hello);
       const state = helloState(hello);
       if (state === "tooLarge") return this.#finish(tcp, "the client's first TLS message is too large, or has too many fragments");
       if (state === "incomplete") return;
@@ -95,6 +98,15 @@ export class TlsAcceptor {
     };
     // An error of the TLS layer follows the close event, and has the better reason.
     tcp.on("data", onData).on("error", onLeft).on("end", onLeft).on("close", () => realTimers.soon(onLeft));
+  }
+
+  /** Until the response is sent, the connection counts as an unfinished handshake, and has its deadline. */
+  #refusePlaintext(tcp: NetSocket, start: Buffer): void {
+    const close = () =>
+      this.#finish(tcp, "the client does not use TLS. Set its security.protocol to SSL or SASL_SSL, or use https:// for HTTP");
+    const response = this.#answerPlaintext?.(start) ?? null;
+    if (response === null) close();
+    else tcp.write(response, close);
   }
 
   #scheduleTurn(): void {

@@ -10,6 +10,8 @@ export interface AccessRules {
 
 export interface AccessRequest {
   readonly principal: string;
+  /** Further principals of the client, such as `Group:sales`. */
+  readonly groups?: readonly string[];
   /** IP address of the client. */
   readonly host: string;
   readonly operation: AclOperation;
@@ -30,7 +32,8 @@ const IMPLIED_BY: Readonly<Partial<Record<AclOperation, readonly AclOperation[]>
 };
 
 export function authorize(image: AccessImage, rules: AccessRules, request: AccessRequest): AccessDecision {
-  if (rules.superUsers.has(request.principal)) return { isAllowed: true, reason: "super-user" };
+  const isSuperUser = rules.superUsers.has(request.principal) || request.groups?.some((group) => rules.superUsers.has(group));
+  if (isSuperUser) return { isAllowed: true, reason: "super-user" };
   const acls = image.aclsOf(request.resourceType, request.resourceName);
   if (acls.length === 0) return { isAllowed: rules.allowsWithoutAcls, reason: "no-acls" };
   const matching = acls.filter((acl) => appliesTo(acl, request) && !reachesSchemas(acl, request));
@@ -51,8 +54,8 @@ export function authorizeAny(image: AccessImage, rules: AccessRules, request: Om
   return false;
 }
 
-function appliesTo(acl: Acl, { principal, host, operation }: Omit<AccessRequest, "resourceName">): boolean {
-  if (acl.principal !== principal && acl.principal !== ALL_USERS) return false;
+function appliesTo(acl: Acl, { principal, groups, host, operation }: Omit<AccessRequest, "resourceName">): boolean {
+  if (acl.principal !== principal && acl.principal !== ALL_USERS && !groups?.includes(acl.principal)) return false;
   if (!matchesHost(acl, host)) return false;
   if (acl.operation === operation || acl.operation === "all") return true;
   return acl.permission === "allow" && IMPLIED_BY[operation]?.includes(acl.operation) === true;

@@ -19,6 +19,8 @@ export const VERSION_LEVELS = {
   bucket: 4,
   /** Tiered storage: the start offsets in the metadata, and chunks with an index. */
   tiering: 5,
+  /** The groups of a token, in forwarded requests and in sessions. */
+  userGroups: 5,
 } as const;
 
 /** What each level permits, starting with level 1. Never change the row of a released level: add a level instead. */

@@ -98,6 +98,7 @@ export class TestBroker {
         onlyBroker: null,
         isForwarded: false,
         principal: "User:ANONYMOUS",
+        groups: "",
         clientSoftwareName: "",
         clientSoftwareVersion: "",
         clientId: null,

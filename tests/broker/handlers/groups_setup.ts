@@ -70,6 +70,7 @@ export class GroupClient {
         onlyBroker: null,
         isForwarded: false,
         principal: "User:ANONYMOUS",
+        groups: "",
         clientSoftwareName: "",
         clientSoftwareVersion: "",
         clientId: null,

@@ -45,7 +45,14 @@ export async function startBroker(settings: Record<string, unknown> = {}, nodeSe
     advertised: seen,
     async ask<Req, Res>(handler: Handler<Req, Res>, version: number, request: unknown, listener = "PLAINTEXT"): Promise<Res> {
       const context = {
-        connection: { id: 1, listener, onlyBroker: null, remote: { host: "10.0.0.7", port: 50_000 }, principal: "User:ANONYMOUS" },
+        connection: {
+          id: 1,
+          listener,
+          onlyBroker: null,
+          remote: { host: "10.0.0.7", port: 50_000 },
+          principal: "User:ANONYMOUS",
+          groups: "",
+        },
         clientId: "test",
         apiVersion: version,
         deadline: soon(),

@@ -7,6 +7,7 @@ import {
   ACL_OPERATIONS,
   type AclFilter,
   CLUSTER_RESOURCE,
+  GROUP_PREFIX,
   isAclHost,
   matchesFilter,
   RESOURCE_TYPES,
@@ -27,7 +28,7 @@ const ACLS_AT_ONCE_MAX = 1_000;
 const name = z.string().min(1).max(1_024);
 const fields = {
   principal: name.regex(/^[A-Za-z]+:.+$/, "a principal such as User:alice").openapi({
-    description: "`User:NAME`. In an ACL, `User:*` means all users",
+    description: "`User:NAME`, or `Group:NAME` for a group of the identity provider. In an ACL, `User:*` means all users",
     example: "User:alice",
   }),
   host: name.openapi({
@@ -55,7 +56,11 @@ const NewAcl = z.strictObject({
   message: `"${CLUSTER_RESOURCE}" for the cluster`,
 }).openapi("NewAcl");
 export const Acls = z.object({ acls: field(z.array(Acl), "The ACLs", []) }).openapi("Acls");
-export const AclPage = z.object({ acls: field(z.array(Acl), "Ordered by resource and principal", []), nextCursor }).openapi("AclPage");
+export const AclPage = z.object({
+  acls: field(z.array(Acl), "Ordered by resource and principal", []),
+  notes: field(z.record(z.string(), z.string()), "For each principal that may belong to no client, the reason", {}),
+  nextCursor,
+}).openapi("AclPage");
 
 export const Decision = z.object({
   isAllowed: flag("Whether the ACLs allow the operation"),
@@ -66,6 +71,7 @@ export const Decision = z.object({
   ),
   acl: orNull(Acl, "The ACL that decides; null for the other reasons"),
   isEnforced: flag("False if ACLs are off or denials are only logged. The operation is then possible in any case"),
+  note: field(z.string().nullable(), "Why the principal or the groups may belong to no client", null),
 }).openapi("AclDecision");
 
 const filter = {
@@ -96,7 +102,8 @@ function listAclsRoute(api: Api, services: Services): void {
     answers: { 200: "A page of ACLs" },
   }, ({ query: { limit, cursor, ...wanted } }) => {
     const { rows, nextCursor } = pageByText(matching(services, wanted as AclFilter), sortKey, { limit, cursor });
-    return { status: 200, body: { acls: rows, nextCursor } };
+    const notes = rows.map(({ principal }) => [principal, services.logins.noteAbout(principal)]).filter(([, note]) => note !== null);
+    return { status: 200, body: { acls: rows, notes: Object.fromEntries(notes), nextCursor } };
   });
 }
 
@@ -159,7 +166,7 @@ function lossOfAcls(acls: readonly z.output<typeof Acl>[]): string | null {
   return `Deletes ${counted(acls.length, "ACL")}: ${someOf(texts, "; ")}.`;
 }
 
-function checkAclsRoute(api: Api, { authorizer, settings }: Services): void {
+function checkAclsRoute(api: Api, { authorizer, logins, settings }: Services): void {
   const { principal, host, operation, resourceType, resourceName } = fields;
   api.add({
     method: "get",
@@ -171,6 +178,7 @@ function checkAclsRoute(api: Api, { authorizer, settings }: Services): void {
       `The default of \`resourceName\` is \`${CLUSTER_RESOURCE}\`.`,
     query: {
       principal,
+      groups: field(z.string().optional(), "The groups in the user's token, separated by semicolons. Default: none", "sales;support"),
       host: host.refine(isAclHost, "an IP address").optional(),
       operation,
       resourceType,
@@ -180,10 +188,17 @@ function checkAclsRoute(api: Api, { authorizer, settings }: Services): void {
     answer: Decision,
     answers: { 200: "The decision, also if it is a denial" },
   }, ({ query: { host = WILDCARD, resourceName = CLUSTER_RESOURCE, ...request } }) => {
-    const decision = authorizer.decide({ ...request, host, resourceName });
-    return { status: 200, body: { acl: null, ...decision, isEnforced: authorizer.isOn && !settings.authorizerLogOnly } };
+    const groups = groupPrincipals(request.groups ?? "");
+    // A user with groups comes from a token, and needs no password.
+    const note = logins.noteAbout(groups[0] ?? request.principal);
+    const decision = authorizer.decide({ ...request, groups, host, resourceName });
+    return { status: 200, body: { acl: null, ...decision, note, isEnforced: authorizer.isOn && !settings.authorizerLogOnly } };
   });
 }
+
+/** Commas cannot separate the names, because those from LDAP contain commas. */
+const groupPrincipals = (names: string): string[] =>
+  names.split(";").map((name) => name.trim()).filter(Boolean).map((name) => name.startsWith(GROUP_PREFIX) ? name : GROUP_PREFIX + name);
 
 const matching = ({ controller }: Services, wanted: AclFilter): StoredAcl[] =>
   [...controller.image.access.acls()].filter((acl) => matchesFilter(acl, wanted));

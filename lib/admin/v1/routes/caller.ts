@@ -1,8 +1,9 @@
 /** Operations on the caller: its identity, its permissions, and the session of a browser. */
 import { type OpenAPIHono, z } from "@hono/zod-openapi";
-import type { Services } from "../../../broker/mod.ts";
+import { auditChange, groupsIn, type LoggedIn, NO_GROUPS, type Services } from "../../../broker/mod.ts";
 import { isHttpRestricted } from "../../../config/mod.ts";
 import { ACL_OPERATIONS, STRING_BYTES_MAX } from "../../../protocol/mod.ts";
+import { problemOf } from "../../problem.ts";
 import { closeSession, openSession, PEER_SESSIONS_PATH, sessionCookie } from "../../session_cookie.ts";
 import type { Api } from "../operation.ts";
 import { count, field, flag, text } from "../params.ts";
@@ -14,6 +15,8 @@ const RESOURCES_MAX = 500;
 const principal = text("Name of the caller in ACLs; `User:ANONYMOUS` without a login", "User:alice");
 export const Me = z.object({
   principal,
+  groups: field(z.array(z.string()), "Further names of the caller in ACLs, from its token", ["Group:sales"]),
+  hasAnyPermission: flag("False if no ACL or setting allows the caller anything"),
   clusterId: text("Id of the cluster, so that a confirmation can name it", "5L6g3nShT-eMCtK--X86sw"),
   isUnrestricted: flag("Whether the caller has all permissions, because it is a super user or because ACLs are not enforced", false),
   isReadOnly: flag("Whether this node refuses all changes over HTTP (`admin.read.only`)", false),
@@ -35,9 +38,28 @@ export const Permissions = z.object({
   operations: field(z.array(z.array(Operation)), "The allowed operations of each resource, in the order of the request", [["describe"]]),
 }).openapi("Permissions");
 
+const Session = z.object({ principal, lifetimeMs: count("Time until the session expires", 43_200_000) }).openapi("Session");
+
+const redirectUri = field(
+  z.string().max(2_000).regex(/^https?:\/\/[^#]+$/, "an http or https URL without a fragment"),
+  "Address to which the browser returns. The identity provider accepts only the addresses that are registered there",
+  "https://kafka.example.com/",
+);
+const secret = field(
+  z.string().regex(/^[\da-f]{64}$/, "64 hexadecimal digits"),
+  "Ties the login to the browser that has started it",
+  "5e".repeat(32),
+);
+export const SignOn = z.object({
+  issuer: field(z.string().nullable(), "URL of the identity provider; null without single sign-on", "https://id.example.com"),
+}).openapi("SignOn");
+export const SignOnStart = z.object({ url: text("Login page of the provider", "https://id.example.com/auth?state=1"), secret })
+  .openapi("SignOnStart");
+
 export function callerRoutes(api: Api, services: Services): void {
   identityRoutes(api, services);
   sessionRoutes(api, services);
+  signOnRoutes(api, services);
 }
 
 function identityRoutes(api: Api, { authorizer, controller, settings, nodeSettings }: Services): void {
@@ -51,13 +73,21 @@ function identityRoutes(api: Api, { authorizer, controller, settings, nodeSettin
     description: "The identity that the credentials of this request prove.",
     answer: Me,
     answers: { 200: "The caller" },
-  }, ({ caller: { principal, remote }, proof }) => {
-    const { reason } = authorizer.decide({ principal, host: remote.host, operation: "all", resourceType: "cluster", resourceName: "" });
+  }, ({ caller, proof }) => {
+    const names = { principal: caller.principal, groups: groupsIn(caller.groups) };
+    const hasAnyPermission = authorizer.hasAnyPermission(caller);
+    const { reason } = authorizer.decide({
+      ...names,
+      host: caller.remote.host,
+      operation: "all",
+      resourceType: "cluster",
+      resourceName: "",
+    });
     const isUnrestricted = reason === "super-user" || !authorizer.isOn || settings.authorizerLogOnly;
     const hasSession = proof !== undefined && "session" in proof;
     const { clusterId } = controller.image;
     const ofNode = { isReadOnly: settings.adminReadOnly, acceptsLogin, hasBucket: settings.bucketUrl !== "" };
-    return { status: 200, body: { principal, clusterId, isUnrestricted, hasSession, ...ofNode } };
+    return { status: 200, body: { ...names, hasAnyPermission, clusterId, isUnrestricted, hasSession, ...ofNode } };
   });
 
   api.add({
@@ -94,15 +124,14 @@ function sessionRoutes(api: Api, services: Services): void {
     summary: "Log in a browser",
     description: "Exchanges the password or token in the header `Authorization` for a cookie, which all nodes accept. The session ends " +
       "after 12 hours, when the token expires, when the password changes, or when this node stops.",
-    answer: z.object({ principal, lifetimeMs: count("Time until the session expires", 43_200_000) }).openapi("Session"),
+    answer: Session,
     answers: { 201: "The header `Set-Cookie` has the session" },
   }, ({ proof, headers }) => {
     if (proof === undefined || "session" in proof) {
       const advice = isHttpRestricted(services.nodeSettings) ? 'send a password or a token in "Authorization"' : "this node needs no login";
       throw new Refused("INVALID_REQUEST", `Cannot open a session: ${advice}`);
     }
-    const { lifetimeMs, cookie } = openSession(services, proof, headers);
-    return { status: 201, body: { principal: proof.principal, lifetimeMs: Math.floor(lifetimeMs) }, headers: { "set-cookie": cookie } };
+    return sessionReply(services, proof, headers);
   });
 
   api.add({
@@ -121,10 +150,70 @@ function sessionRoutes(api: Api, services: Services): void {
   });
 }
 
+function sessionReply(services: Services, login: LoggedIn, headers: Headers) {
+  const { lifetimeMs, cookie } = openSession(services, login, headers);
+  return { status: 201, body: { principal: login.principal, lifetimeMs: Math.floor(lifetimeMs) }, headers: { "set-cookie": cookie } };
+}
+
+/** Strangers reach these routes (`isSignOn`). None uses POST, whose response the node would keep for an `Idempotency-Key`. */
+function signOnRoutes(api: Api, services: Services): void {
+  const { logins } = services;
+  api.add({
+    ...common,
+    method: "get",
+    path: "/v1/sso",
+    id: "getSignOn",
+    summary: "Show the provider of single sign-on",
+    description: "Works without a login.",
+    answer: SignOn,
+    answers: { 200: "The provider" },
+  }, () => ({ status: 200, body: { issuer: logins.signOnIssuer } }));
+
+  api.add({
+    ...common,
+    method: "get",
+    path: "/v1/sso/start",
+    id: "startSignOn",
+    summary: "Start a single sign-on",
+    description: "The browser keeps `secret`, and opens `url`. The node stores nothing. Works without a login.",
+    query: { redirectUri },
+    answer: SignOnStart,
+    answers: { 200: "The login page" },
+  }, async ({ query, caller }) => {
+    const started = await logins.startSignOn(query.redirectUri, caller.remote);
+    if ("message" in started) throw new Refused(problemOf("sign-on-failed", started.message));
+    return { status: 200, body: started };
+  });
+
+  api.add({
+    ...common,
+    method: "put",
+    // The cookie is valid for the directory of this path.
+    path: "/v1/sso",
+    id: "finishSignOn",
+    summary: "Finish a single sign-on",
+    description: "Exchanges the response of the identity provider for the cookie of a session, on any node. Works without a login.",
+    body: z.strictObject({ redirectUri, secret, query: text("The query with which the browser has returned", "?code=2&state=1") })
+      .openapi("SignOnReturn"),
+    hasSecretBody: true,
+    // The caller is still anonymous. Failures have their own lines, with a limit.
+    audited: () => null,
+    answer: Session,
+    answers: { 201: "The header `Set-Cookie` has the session" },
+  }, async ({ body, caller: { remote }, headers }) => {
+    const login = await logins.finishSignOn(body, remote);
+    if (!login.ok) throw new Refused(problemOf("sign-on-failed", login.message));
+    auditChange({ ...login, remote }, "finishSignOn", { groups: groupsIn(login.groups) });
+    return sessionReply(services, login, headers);
+  });
+}
+
 /** Adds the routes with which other nodes check and end the sessions of this node. */
 export function peerSessionRoutes(app: OpenAPIHono, { logins: { sessions } }: Services): void {
   app.on(["GET", "DELETE"], `${PEER_SESSIONS_PATH}/:id`, ({ req }) => {
     if (req.method === "DELETE") sessions.close(req.param("id"));
-    return Response.json(sessions.principalOf(req.param("id")));
+    const identity = sessions.identityOf(req.param("id"));
+    // Nodes below version level 5 understand only a principal.
+    return Response.json(identity?.groups === NO_GROUPS ? identity.principal : identity);
   });
 }

@@ -12,6 +12,8 @@ import {
   authorizeAny,
 } from "../../../state/mod.ts";
 import { ANONYMOUS, type Caller, EMBEDDING_CALLER, NODE_CALLER } from "../../call.ts";
+import { type GroupSet, groupsIn, NO_GROUPS } from "../login/groups.ts";
+import type { Identity } from "../login/types.ts";
 import { DenialLog } from "./denial_log.ts";
 
 /** Maximum number of cached decisions. A full cache is emptied. */
@@ -25,6 +27,15 @@ interface Decided {
   readonly isAllowed: boolean;
 }
 
+/** The cache for all callers that have the same groups. */
+interface GroupCache {
+  readonly groups: readonly string[];
+  /** By principal, host and resource name. A combined key would take several times as long. */
+  readonly decisions: Map<string, Map<string, Map<string | null, readonly Decided[]>>>;
+  /** Whether one of the groups has any permission. Null until first use. */
+  hasPermission: boolean | null;
+}
+
 export class Authorizer {
   /** False if `authorizer.class.name` is empty. Every caller may then do everything. */
   readonly isOn: boolean;
@@ -32,8 +43,9 @@ export class Authorizer {
   readonly #settings: BrokerSettings;
   readonly #rules: AccessRules;
   readonly #denials: DenialLog;
-  /** Decisions for `#image` at `#revision`, by principal, host and resource name. A combined key would take several times as long. */
-  readonly #decisions = new Map<string, Map<string, Map<string | null, readonly Decided[]>>>();
+  /** Decisions for `#image` at `#revision`. */
+  readonly #withoutGroups: GroupCache = { groups: [], decisions: new Map(), hasPermission: false };
+  readonly #byGroups = new Map<GroupSet, GroupCache>();
   #count = 0;
   /** The principals that an ACL allows something. Null until first use. */
   #allowed: ReadonlySet<string> | null = null;
@@ -56,7 +68,7 @@ export class Authorizer {
   allows(caller: Caller, operation: AclOperation, resourceType: ResourceType, resourceName = CLUSTER_RESOURCE): boolean {
     if (this.grants(caller, operation, resourceType, resourceName)) return true;
     const { authorizerLogOnly } = this.#settings;
-    const request = { principal: caller.principal, host: caller.remote.host, operation, resourceType, resourceName };
+    const request = { ...this.#subjectOf(caller), operation, resourceType, resourceName };
     this.#denials.log(caller, authorizerLogOnly ? "Would deny" : "Denied", request, () => this.decide(request));
     return authorizerLogOnly;
   }
@@ -80,10 +92,9 @@ export class Authorizer {
   }
 
   /** Returns whether the caller is a super user, or an ACL allows it to alter the cluster. Lenient settings and a missing authorizer do not count. */
-  isAdministrator({ principal, remote: { host } }: Caller): boolean {
+  isAdministrator(caller: Caller): boolean {
     const { isAllowed, reason } = this.decide({
-      principal,
-      host,
+      ...this.#subjectOf(caller),
       operation: "alter",
       resourceType: "cluster",
       resourceName: CLUSTER_RESOURCE,
@@ -105,13 +116,15 @@ export class Authorizer {
     return `Cannot set the password of the ${kind} "${user}" as ${caller.principal}: log in as one of "super.users"`;
   }
 
-  /** Returns false if the settings and the ACLs allow a principal nothing at all. */
-  hasAnyPermission(principal: string): boolean {
+  /** Returns false if the settings and the ACLs allow a caller nothing at all. */
+  hasAnyPermission({ principal, groups }: Identity): boolean {
     const { superUsers, allowsWithoutAcls } = this.#rules;
     if (!this.isOn || this.#settings.authorizerLogOnly || allowsWithoutAcls || superUsers.has(principal)) return true;
     const access = this.#currentAcls();
     this.#allowed ??= new Set(Iterator.from(access.acls()).filter(({ permission }) => permission === "allow").map((acl) => acl.principal));
-    return this.#allowed.has(principal) || this.#allowed.has(ALL_USERS);
+    if (this.#allowed.has(principal) || this.#allowed.has(ALL_USERS)) return true;
+    const cache = this.#cacheOf(groups);
+    return cache.hasPermission ??= cache.groups.some((group) => this.#allowed!.has(group) || superUsers.has(group));
   }
 
   /** Returns the decision of the ACLs with its reason, also if they are not enforced. */
@@ -130,22 +143,39 @@ export class Authorizer {
   }
 
   #forgetDecisions(): void {
-    this.#decisions.clear();
+    this.#withoutGroups.decisions.clear();
+    this.#byGroups.clear();
     this.#count = 0;
   }
 
-  /** @param resourceName null for any resource. */
-  #cached({ principal, remote: { host } }: Caller, operation: AclOperation, resourceType: ResourceType, resourceName: string | null) {
-    const access = this.#currentAcls();
+  #cacheOf(groups: GroupSet): GroupCache {
     if (this.#count >= DECISIONS_MAX) this.#forgetDecisions();
-    const known = this.#decisions.get(principal)?.get(host)?.get(resourceName) ?? [];
+    const known = groups === NO_GROUPS ? this.#withoutGroups : this.#byGroups.get(groups);
+    if (known !== undefined) return known;
+    const cache = { groups: groupsIn(groups), decisions: new Map(), hasPermission: null };
+    this.#byGroups.set(groups, cache);
+    // A long list of groups needs as much memory as many decisions.
+    this.#count += Math.ceil(groups.length / NAME_CHARACTERS_MAX);
+    return cache;
+  }
+
+  #subjectOf({ principal, groups, remote: { host } }: Caller) {
+    return { principal, groups: this.#cacheOf(groups).groups, host };
+  }
+
+  /** @param resourceName null for any resource. */
+  #cached(caller: Caller, operation: AclOperation, resourceType: ResourceType, resourceName: string | null) {
+    const access = this.#currentAcls();
+    const { principal, remote: { host } } = caller;
+    const { groups, decisions } = this.#cacheOf(caller.groups);
+    const known = decisions.get(principal)?.get(host)?.get(resourceName) ?? [];
     for (const one of known) if (one.operation === operation && one.resourceType === resourceType) return one.isAllowed;
-    const request = { principal, host, operation, resourceType };
+    const request = { principal, groups, host, operation, resourceType };
     const isAllowed = resourceName === null
       ? authorizeAny(access, this.#rules, request)
       : this.decide({ ...request, resourceName }).isAllowed;
     if (resourceName !== null && resourceName.length > NAME_CHARACTERS_MAX) return isAllowed;
-    const byHost = this.#decisions.get(principal) ?? this.#decisions.set(principal, new Map()).get(principal)!;
+    const byHost = decisions.get(principal) ?? decisions.set(principal, new Map()).get(principal)!;
     const byName = byHost.get(host) ?? byHost.set(host, new Map()).get(host)!;
     byName.set(resourceName, [...known, { operation, resourceType, isAllowed }]);
     this.#count++;

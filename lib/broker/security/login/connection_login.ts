@@ -164,10 +164,11 @@ export class ConnectionLogin implements SaslSession {
     });
   }
 
-  #startSession({ principal, storedUser }: LoggedIn, lifetimeMs: number): void {
+  #startSession({ principal, groups, storedUser }: LoggedIn, lifetimeMs: number): void {
     this.close();
     this.earlyBytesMax = undefined;
     this.#host.info.principal = principal;
+    this.#host.info.groups = groups;
     this.#expiresAt = this.#io.clock.mono() + lifetimeMs;
     this.#deletion = storedUser === null ? null : this.#logins.users.whenDeleted(storedUser, () => {
       this.#timer = this.#abortIn(DELETED_GRACE_MS, "loginEnded", `${principal} was deleted`);

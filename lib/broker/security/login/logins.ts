@@ -2,11 +2,13 @@
  * Checks the credentials of Kafka and HTTP clients. Delays, counts and audits each failure. A check that cannot be made now throws
  * `Overloaded`, `DeadlineExceeded` or `IoFailed`: the client should then try again.
  */
-import { type LoginRules, loginRulesOf, type NodeSettings } from "../../../config/mod.ts";
+import { ADMIN_LISTENER, hasGroups, type LoginRules, loginRulesOf, type NodeSettings } from "../../../config/mod.ts";
 import type { Address, Deadline, Io } from "../../../io/mod.ts";
 import {
+  ALL_USERS,
   decodeOAuthBearer,
   decodePlain,
+  GROUP_PREFIX,
   isSameSecret,
   SaslFailed,
   type SaslMechanism,
@@ -15,13 +17,17 @@ import {
   ScramServer,
   toNumberOrInfinity,
 } from "../../../protocol/mod.ts";
+import { refusalBelowLevel, VERSION_LEVELS } from "../../../state/mod.ts";
 import { auditDenial } from "../access/audit.ts";
 import { LineLimit } from "../access/line_limit.ts";
 import { ANONYMOUS } from "../../call.ts";
+import type { TokenUser } from "./claims.ts";
+import { NO_GROUPS } from "./groups.ts";
 import { Sessions } from "./sessions.ts";
+import type { SingleSignOn } from "./single_sign_on.ts";
 import { StoredUsers, type UserSource } from "./stored_users.ts";
 import { TokenVerifier } from "./tokens.ts";
-import type { LoggedIn, LoginFailure, LoginResult, SaslStep } from "./types.ts";
+import type { LoggedIn, LoginFailure, LoginResult, SaslStep, SignOnReturn, SignOnStart } from "./types.ts";
 import { PASSWORD_LENGTH_MAX, USER_NAME_LENGTH_MAX } from "./users.ts";
 
 /** The texts of Apache Kafka, which some clients look for. */
@@ -42,7 +48,7 @@ export interface LoginCount {
 /** One login of a client. */
 export interface Attempt {
   readonly listener: string;
-  readonly mechanism: SaslMechanism | "other";
+  readonly mechanism: SaslMechanism | "sso" | "other";
   readonly remote: Address;
   /** The name that the client has claimed, once it is known. */
   user?: string;
@@ -60,6 +66,8 @@ export class Logins {
   readonly sessions: Sessions;
   readonly #io: Io;
   readonly #config: NodeSettings;
+  readonly #controller: UserSource;
+  #signOn: Promise<SingleSignOn> | null = null;
   /** Null until first use, because most brokers have no logins. */
   #rules: ReadonlyMap<string, LoginRules> | null = null;
   readonly #verifiers = new Map<string, TokenVerifier>();
@@ -70,6 +78,7 @@ export class Logins {
   constructor(io: Io, config: NodeSettings, controller: UserSource) {
     this.#io = io;
     this.#config = config;
+    this.#controller = controller;
     this.#lineLimit = new LineLimit(io.clock);
     this.users = new StoredUsers(io, controller);
     this.sessions = new Sessions(io.clock, this.users);
@@ -104,6 +113,39 @@ export class Logins {
     return this.#judge(attempt, () => this.#token(attempt, token, deadline));
   }
 
+  /** The issuer at which browsers can log in. Null without single sign-on. */
+  get signOnIssuer(): string | null {
+    return this.#rulesOf(ADMIN_LISTENER).signOn?.issuer ?? null;
+  }
+
+  startSignOn(redirectUri: string, remote: Address): Promise<SignOnStart | LoginFailure> {
+    return this.#judge({ listener: ADMIN_LISTENER, mechanism: "sso", remote }, async () => (await this.#loadSignOn()).start(redirectUri));
+  }
+
+  /** The login outlasts the ID token, which often expires after five minutes. */
+  finishSignOn(returned: SignOnReturn, remote: Address): Promise<LoginResult> {
+    const attempt: Attempt = { listener: ADMIN_LISTENER, mechanism: "sso", remote };
+    return this.#judge(attempt, async () => {
+      const user = await (await this.#loadSignOn()).finish(returned, remote.host);
+      return this.#admit(attempt, user, this.limitsOf(ADMIN_LISTENER, "OAUTHBEARER").sessionMs);
+    });
+  }
+
+  /** Returns why the ACLs of a principal may apply to no client, or null. */
+  noteAbout(principal: string): string | null {
+    if (principal === ALL_USERS || principal === ANONYMOUS) return null;
+    if (principal === `${GROUP_PREFIX}*`) return `${principal} is no wildcard. Name a group, or use ${ALL_USERS} for all users.`;
+    if (principal.startsWith(GROUP_PREFIX)) {
+      if (hasGroups(this.#allRules())) return null;
+      return 'ACLs for groups have no effect. They need tokens or single sign-on, and the setting "sasl.oauthbearer.groups.claim.name".';
+    }
+    if (!principal.startsWith("User:")) return `ACLs for "${principal}" have no effect. Write User:NAME or ${GROUP_PREFIX}NAME.`;
+    const name = principal.slice("User:".length);
+    const isFixed = this.#allRules().values().some(({ fixedUsers }) => fixedUsers.some(({ user }) => user === name));
+    if (isFixed || this.users.exists(name)) return null;
+    return `There is no user "${name}" with a password. Check the name, unless it comes from single sign-on, a token or a certificate.`;
+  }
+
   /** Returns the first step of a SASL exchange. @param principal the only one that may result, if the connection logs in again. */
   exchange(listener: string, mechanism: SaslMechanism, remote: Address, principal: string | null): SaslStep {
     const attempt: Attempt = { listener, mechanism, remote };
@@ -135,7 +177,7 @@ export class Logins {
     const earlier = this.#lineLimit.admit(remote.host);
     if (earlier === null) return;
     const claimed = user === undefined ? {} : { user: user.slice(0, LOGGED_LENGTH_MAX) };
-    auditDenial({ principal: ANONYMOUS, remote }, "Login failed", {
+    auditDenial({ principal: ANONYMOUS, groups: NO_GROUPS, remote }, "Login failed", {
       listener,
       mechanism,
       ...claimed,
@@ -179,8 +221,21 @@ export class Logins {
     if (tokens === null) throw new SaslFailed("this listener accepts no tokens");
     const result = await cached(this.#verifiers, JSON.stringify(tokens), () => new TokenVerifier(this.#io, tokens)).verify(token, deadline);
     if (typeof result === "string") throw new Refused("Invalid token. The broker's log has the reason", result);
-    attempt.user = result.user;
-    return { ...loggedIn(result.user, false), lifetimeMs: result.lifetimeMs };
+    return this.#admit(attempt, result, result.lifetimeMs);
+  }
+
+  #admit(attempt: Attempt, { user, groups }: TokenUser, lifetimeMs: number): LoggedIn {
+    attempt.user = user;
+    // An older node would judge forwarded requests without their groups.
+    const refusal = groups === NO_GROUPS ? null : refusalBelowLevel(this.#controller.image, VERSION_LEVELS.userGroups, "use groups");
+    if (refusal !== null) throw new SaslFailed(refusal.message);
+    return { ...loggedIn(user, false), groups, lifetimeMs };
+  }
+
+  #loadSignOn(): Promise<SingleSignOn> {
+    const { signOn } = this.#rulesOf(ADMIN_LISTENER);
+    if (!signOn) throw new SaslFailed('this node has no single sign-on: set "admin.sso.client.id" on every node');
+    return this.#signOn ??= import("./single_sign_on.ts").then(({ SingleSignOn }) => new SingleSignOn(this.#io, signOn));
   }
 
   async #scram(attempt: Attempt, mechanism: ScramMechanism, first: Uint8Array, deadline: Deadline): ReturnType<SaslStep> {
@@ -201,8 +256,12 @@ export class Logins {
     return { challenge: server.challenge(credential), next };
   }
 
+  #allRules(): ReadonlyMap<string, LoginRules> {
+    return this.#rules ??= loginRulesOf(this.#config);
+  }
+
   #rulesOf(listener: string): LoginRules {
-    return (this.#rules ??= loginRulesOf(this.#config)).get(listener) ?? { mechanisms: [], fixedUsers: [], tokens: null };
+    return this.#allRules().get(listener) ?? { mechanisms: [], fixedUsers: [], tokens: null };
   }
 
   #countOf(listener: string, mechanism: string): LoginCount {
@@ -219,6 +278,7 @@ function claim(attempt: Attempt, user: string, authorizationId: string): void {
 const loggedIn = (user: string, isStored: boolean): LoggedIn => ({
   ok: true,
   principal: `User:${user}`,
+  groups: NO_GROUPS,
   lifetimeMs: Infinity,
   storedUser: isStored ? user : null,
 });

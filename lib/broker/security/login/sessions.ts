@@ -1,7 +1,7 @@
 /** The sessions that browsers have opened on this node. They are kept only in memory (docs/decisions/52_console.md). */
 import type { Clock } from "../../../io/mod.ts";
 import type { StoredUsers } from "./stored_users.ts";
-import type { LoggedIn } from "./types.ts";
+import type { Identity, LoggedIn } from "./types.ts";
 
 export const SESSION_MS = 12 * 3_600_000;
 /** At either limit, the oldest session ends. */
@@ -38,11 +38,13 @@ export class Sessions {
   }
 
   /** Returns null if the session is unknown or has expired, or if its user was deleted or has a new password. */
-  principalOf(id: string): string | null {
+  identityOf(id: string): Identity | null {
     const session = this.#sessions.get(id);
     if (session === undefined) return null;
     const { login, endsAt, credentials } = session;
-    if (this.#clock.mono() < endsAt && this.#credentialsOf(login) === credentials) return login.principal;
+    if (this.#clock.mono() < endsAt && this.#credentialsOf(login) === credentials) {
+      return { principal: login.principal, groups: login.groups };
+    }
     this.close(id);
     return null;
   }

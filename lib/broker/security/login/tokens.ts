@@ -3,6 +3,7 @@ import type { JWTVerifyGetKey } from "jose";
 import type { TokenRules } from "../../../config/mod.ts";
 import { type Deadline, type Io, IoFailed } from "../../../io/mod.ts";
 import { logOf } from "../../../telemetry/mod.ts";
+import { type TokenUser, userOf } from "./claims.ts";
 
 const log = logOf("broker");
 
@@ -30,7 +31,7 @@ export class TokenVerifier {
    * Returns the user and the remaining lifetime of a token, or the reason why the token is invalid.
    * @throws {IoFailed} if the provider's keys were never available. @throws {DeadlineExceeded}
    */
-  async verify(token: string, deadline: Deadline): Promise<{ readonly user: string; readonly lifetimeMs: number } | string> {
+  async verify(token: string, deadline: Deadline): Promise<TokenUser & { readonly lifetimeMs: number } | string> {
     const isDue = this.#keys === null || this.#io.clock.mono() >= this.#dueAt;
     if (isDue) await this.#load(deadline);
     const result = await this.#check(token);
@@ -43,7 +44,7 @@ export class TokenVerifier {
   /** Like `verify`, but returns null if no known key fits. */
   async #check(token: string) {
     const { errors, jwtVerify } = await import("jose");
-    const { issuer, audience, userClaim, clockSkewSeconds } = this.#rules;
+    const { issuer, audience, clockSkewSeconds } = this.#rules;
     if (this.#keys === null) throw new IoFailed("verify", "a token", "the keys of the identity provider are not available");
     const now = this.#io.clock.wall();
     const expected = {
@@ -56,9 +57,8 @@ export class TokenVerifier {
     try {
       // A key set gives no key for the algorithm "none", or for those with a shared secret.
       const { payload } = await jwtVerify(token, this.#keys, expected);
-      const user = payload[userClaim];
-      if (typeof user !== "string" || user.trim() === "") return `the token has no user name in the claim "${userClaim}"`;
-      return { user, lifetimeMs: (payload.exp! + clockSkewSeconds) * 1000 - now };
+      const user = userOf(payload, this.#rules);
+      return typeof user === "string" ? user : { ...user, lifetimeMs: (payload.exp! + clockSkewSeconds) * 1000 - now };
     } catch (error) {
       return error instanceof errors.JWKSNoMatchingKey ? null : `the token is invalid: ${(error as Error).message}`;
     }

@@ -1,11 +1,17 @@
 /** The results of logins, and the interface between the SASL handlers and a connection. */
 import type { Deadline } from "../../../io/mod.ts";
 import type { KafkaErrorName } from "../../../protocol/mod.ts";
+import type { GroupSet } from "./groups.ts";
 
-export interface LoggedIn {
-  readonly ok: true;
-  /** Always starts with `User:`. */
+/** The names by which ACLs know a caller. */
+export interface Identity {
+  /** Only the principals of clients start with `User:`. */
   readonly principal: string;
+  readonly groups: GroupSet;
+}
+
+export interface LoggedIn extends Identity {
+  readonly ok: true;
   /** Time until the credentials expire. Infinity for a password. */
   readonly lifetimeMs: number;
   /** The user's name if the metadata has the credentials. Null for tokens and for users from JAAS settings. */
@@ -21,6 +27,19 @@ export interface LoginFailure {
 }
 
 export type LoginResult = LoggedIn | LoginFailure;
+
+/** The provider's login page, and the secret that the browser keeps until it returns from there. */
+export interface SignOnStart {
+  readonly url: string;
+  readonly secret: string;
+}
+
+export interface SignOnReturn {
+  readonly redirectUri: string;
+  readonly secret: string;
+  /** The query that the provider has added to `redirectUri`. */
+  readonly query: string;
+}
 
 /** Processes one message of a SASL exchange. Returns the result, or a challenge and the step for the client's next message. */
 export type SaslStep = (

@@ -2,6 +2,7 @@
  * Reads the head of an HTTP/1.1 request and writes the head of a response (RFC 9112). Refuses every request whose end a proxy could
  * find at another place.
  */
+import { USE_HTTPS } from "../../errors.ts";
 
 /** Limits for the request line with all headers. */
 export const HEAD_BYTES_MAX = 16 * 1024;
@@ -109,4 +110,16 @@ export function responseHead({ status, headers }: Response, own: Readonly<Record
   const lines = [...[...headers].filter(([name]) => !Object.hasOwn(own, name)), ...Object.entries(own)];
   const text = lines.map(([name, value]) => `${name}: ${value}\r\n`).join("");
   return Buffer.from(`HTTP/1.1 ${status} ${REASONS[status] ?? ""}\r\n${text}\r\n`, "latin1");
+}
+
+/**
+ * Returns the response to the first bytes of a client without TLS on a port with TLS, or null if they are not HTTP. Only the console's
+ * page is redirected. A program would otherwise keep sending its password unencrypted, and a health probe would take it for a success.
+ */
+export function useHttpsResponse(start: Buffer): string | null {
+  const head = start.toString("latin1", 0, HEAD_BYTES_MAX);
+  if (!/^[A-Z]{3,7} \//.test(head)) return null;
+  const host = head.startsWith("GET / ") ? /\r\nhost: ([\w.:[\]-]{1,300})\r\n/i.exec(head)?.[1] : undefined;
+  const status = host === undefined ? "400 Bad Request" : `307 Temporary Redirect\r\nlocation: https://${host}/`;
+  return `HTTP/1.1 ${status}\r\ncontent-type: text/plain\r\ncontent-length: ${USE_HTTPS.length}\r\nconnection: close\r\n\r\n${USE_HTTPS}`;
 }

@@ -53,8 +53,11 @@ export async function ensureQueue(services: Services, id: string, wanted: Wanted
   const { caller, deadline } = call;
   const { controller, groups, shares, authorizer } = services;
   checkSharesAreOn(services);
-  const { error } = await groups.locate(id, deadline);
-  if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");
+  // `locate` may create the offsets topic. A request without topics creates no queue, and so does not need it.
+  if (wanted.topics.length > 0) {
+    const { error } = await groups.locate(id, deadline);
+    if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");
+  }
   const group = await groupOf(services, id, deadline);
   const isNew = !isQueue(services, id);
   if (isNew && group !== null) throw new Refused("INVALID_GROUP_ID", `"${id}" is a consumer group: choose another name for the queue`);

@@ -13,6 +13,8 @@ const quoted = (path: string) => JSON.stringify(join(root, path));
 /** Dependencies that are copied into the package, with the reason. */
 export const COPIED_PACKAGES: Readonly<Record<string, string>> = {
   "@aws-sdk/credential-provider-node": "would install 22 packages with 16 MB",
+  "@marcbachmann/cel-js": "has only ES modules, which the CommonJS file cannot load in Jest",
+  "cborg": "has only ES modules, which the CommonJS file cannot load in Jest",
   "node-forge": "requires built-in modules, which fails in a bundle of ES modules",
   "prom-client": "requires built-in modules, which fails in a bundle of ES modules",
   "re2js": "is loaded with a `require` that bundlers do not see",

@@ -62,7 +62,8 @@ export async function startBarnabas(
   parent = tmpdir(),
 ): Promise<Rival> {
   const directory = await mkdtemp(join(parent, "bench-barnabas-"));
-  const command = [...program, "serve", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--data", join(directory, "data"), ...flags];
+  const admin = flags.includes("--admin") ? [] : ["--admin", "127.0.0.1:0"];
+  const command = [...program, "serve", "--listen", "127.0.0.1:0", ...admin, "--data", join(directory, "data"), ...flags];
   return await start("barnabas", command, /PLAINTEXT:\/\/(127\.0\.0\.1:\d+)/, directory);
 }
 

@@ -4,8 +4,8 @@ import { Button, Checkbox, param, type Query, Select, setParams, TextField, time
 
 const TYPING_MS = 250;
 
-const MODES = [["", "Text"], ["regex", "Regular expression"], ["field", "JSON field"]] as const;
-const EXAMPLES = { "": "Text in a key, value or header (case-sensitive)", regex: "(?i)refund(ed)?", field: "customer.id=7" };
+const MODES = [["", "Text"], ["regex", "Regular expression"], ["filter", "Filter"]] as const;
+const EXAMPLES = { "": "Text in a key, value or header (case-sensitive)", regex: "(?i)refund(ed)?", filter: "value.customer.id == 7" };
 const PARTS = [["", "Everywhere"], ["key", "Key"], ["value", "Value"], ["headers", "Headers"]] as const;
 const ORDERS = [["", "Newest first"], ["oldest", "Oldest first"]] as const;
 

@@ -23,6 +23,8 @@ export interface FieldError {
   readonly accepted: string;
   /** The rejected value, shortened. Absent if it was missing. */
   readonly got?: string;
+  /** The wrong part of a filter, in UTF-16 code units. `end` is exclusive. */
+  readonly span?: { readonly start: number; readonly end: number };
 }
 
 interface Sort {

@@ -35,7 +35,7 @@ export { type PeerEvent, PeerLog } from "./connections/client_log.ts";
 export { type Phase, Readiness, type Unready, UNREADY_CODES } from "./readiness.ts";
 export * from "./operations/offset_lookup.ts";
 export * from "./operations/lag.ts";
-export { readBatches } from "./operations/read_batches.ts";
+export { type ReadBatch, readBatches, readWithTransactions, type TransactionOutcome } from "./operations/read_batches.ts";
 export { writeBatch, type Written } from "./operations/write_batch.ts";
 export { type AnyHandler, handler, NO_REPLY } from "./handler.ts";
 export { inProcess } from "./in_process.ts";

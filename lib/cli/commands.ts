@@ -10,7 +10,7 @@ export const COMMANDS: CommandTable = {
   produce: { summary: "send records to a topic", load: async () => (await import("./records/produce.ts")).produceCommand },
   consume: { summary: "print records of topics", load: async () => (await import("./records/consume.ts")).consumeCommand },
   search: {
-    summary: "print the records of a topic that match a text, pattern or JSON field",
+    summary: "print the records of a topic that match a text, pattern, filter or key",
     load: async () => (await import("./records/search.ts")).searchCommand,
   },
   schema: {

@@ -1,9 +1,10 @@
-/** Entry point of `formats`: the formats of keys and values that have a schema. Loads each format and its library on first use. */
+/** Entry point of `formats`: the formats of keys and values with or without a schema. Loads each format and its library on first use. */
 import type { ParseSchema, SchemaType } from "./format.ts";
 
 export * from "./format.ts";
 export * from "./schema.ts";
 export * from "./schema_id.ts";
+export * from "./schemaless/mod.ts";
 
 export async function loadFormat(type: SchemaType): Promise<ParseSchema> {
   switch (type) {

@@ -45,6 +45,6 @@ export function isExactNumber(number: string): boolean {
 }
 
 /** Returns the digits before the exponent, without leading and trailing zeros. */
-export function significantDigits(number: string): string {
+function significantDigits(number: string): string {
   return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*/i, "").replace(".", ""))?.[0] ?? "";
 }

@@ -45,9 +45,3 @@ export function printIsoDate(days: number): string {
   const sign = year < 0 ? "-" : year > 9999 ? "+" : "";
   return sign + String(Math.abs(year)).padStart(sign ? 6 : 4, "0") + text.slice(4, 10);
 }
-
-/** Returns a negative number, zero or a positive number. A date counts as its midnight, and a missing zone as UTC. */
-export function compareIsoTimes(a: IsoTime, b: IsoTime): number {
-  if ((a.days === null) !== (b.days === null)) return NaN;
-  return ((a.days ?? 0) - (b.days ?? 0)) * SECONDS_PER_DAY + (a.seconds ?? 0) - (b.seconds ?? 0) || a.nanoseconds - b.nanoseconds;
-}

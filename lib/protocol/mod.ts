@@ -4,6 +4,7 @@ export * from "./envelope.ts";
 export * from "./errors.ts";
 export * from "./exact_json.ts";
 export { parseIsoTime, printIsoDate, SECONDS_PER_DAY } from "./iso_time.ts";
+export * from "./filter/mod.ts";
 export * from "./frame.ts";
 export * from "./frame_splitter.ts";
 export * from "./group_offsets.ts";

@@ -237,6 +237,8 @@ export interface Partition {
   /** Deletes the records below `offset` from the disks, and returns the log start. `offset` must be at most the high watermark. */
   advanceLogStart(offset: number, deadline: Deadline): Promise<number>;
   producers(): readonly ActiveProducer[];
+  /** See `PartitionLog.abortedTransactions`. Covers only the records on the disk. */
+  abortedTransactions(from: number, end: number): Promise<readonly AbortedRange[]>;
 }
 
 /** The partitions that this node hosts. */

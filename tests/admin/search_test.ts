@@ -41,17 +41,84 @@ async function take(events: AsyncGenerator<ServerEvent, void>, count: number): P
   return taken;
 }
 
-test("a field search refuses syntax that it does not understand, and lists the records that are not JSON", async () => {
+test("a search marks the mistake in a filter, and lists the records that are not JSON", async () => {
   await broker.createTopic("cut");
   await broker.produce("cut", ['{"status":"paid"']);
   for (const path of ["records", "tail"]) {
-    for (const field of ["status=paid and total>100", "items[0].sku=A"]) {
-      const response = await fetch(`${base}/cut/${path}?${new URLSearchParams({ field })}`);
-      expect(await response.json()).toMatchObject({ status: 400, errors: [{ path: "field", got: field }] });
+    expect(await (await fetch(`${base}/cut/${path}?filter=true and false`)).json())
+      .toMatchObject({ status: 400, detail: 'Write && instead of "and"', errors: [{ path: "filter", span: { start: 5, end: 8 } }] });
+  }
+  expect(await pagesOf(`${base}/cut/records?filter=value.status=="paid"`))
+    .toMatchObject([{ records: [], skipped: [{ partition: 0, detail: "The value at offset 0 is not JSON" }] }]);
+});
+
+test("a search and a tail warn only once about a misspelled field", async () => {
+  await broker.createTopic("typo", { partitions: 2 });
+  const filter = "filter=value.totl>1||true";
+  const events = eventsOf(await fetch(`${base}/typo/tail?${filter}`));
+  await events.next();
+  const skipped = [];
+  for (const partition of [0, 1]) {
+    await broker.produce("typo", [{ partition, value: '{"total":2}' }]);
+    for (let hasRecord = false; !hasRecord;) {
+      const { data } = (await events.next()).value!;
+      skipped.push(...data.skipped);
+      hasRecord = data.records.length > 0;
     }
   }
-  expect(await pagesOf(`${base}/cut/records?field=status=paid`))
-    .toMatchObject([{ records: [], skipped: [{ partition: 0, detail: "The value at offset 0 is not JSON" }] }]);
+  await events.return();
+  expect(skipped).toEqual([{ partition: 0, detail: 'Records without value.totl do not match: did you mean "total"?' }]);
+  expect((await pagesOf(`${base}/typo/records?${filter}`))[0]!.skipped).toEqual(skipped);
+});
+
+test("a search finds an exact binary key, and filters the output of decoders", async () => {
+  await broker.createTopic("binary");
+  const rows = [["fbff", "81a16101"], ["fbff00", "c1"], ["0007", "81a161cdfbff"], ["fbff", "81a16102"], ["", "80"]] as const;
+  await broker.produce("binary", [
+    ...rows.map(([key, value]) => ({ key: Uint8Array.fromHex(key), value: Uint8Array.fromHex(value) })),
+    "1",
+  ]);
+  const decoders = "keyDecoder=int16&valueDecoder=msgpack";
+  const search = async (query: string) => {
+    const pages = await pagesOf(`${base}/binary/records?${decoders}&${query}`);
+    return [...pages.flatMap(({ records }) => records.map(({ offset }) => offset)), ...pages.flatMap(({ skipped }) => skipped)];
+  };
+  expect(await search("key=%2B/8=&filter=key==-1025")).toEqual([3, 0]);
+  expect(await search("key=")).toEqual([4]);
+  expect(await search("contains=64511&in=value")).toMatchObject([2, { detail: expect.stringContaining("offset 1: the bytes are not") }]);
+  expect((await fetch(`${base}/binary/records?key=+/8=`)).status).toBe(400);
+  expect(await (await fetch(`${base}/binary/partitions/0/records?offset=0&limit=2&${decoders}`)).json()).toMatchObject({
+    records: [{ value: { decoded: { json: '{"a":1}', schemaId: null } } }, { key: { decoded: { json: null } } }],
+  });
+});
+
+test("records have the state of their transaction, also behind an open one", async () => {
+  await broker.createTopic("states");
+  await using slow = await Producer.connect({ bootstrapServers: broker.bootstrapServers, transactionalId: "slow" });
+  await using quick = await Producer.connect({ bootstrapServers: broker.bootstrapServers, transactionalId: "quick" });
+  const write = (producer: Producer, beforeEnd: () => unknown) =>
+    producer.transaction(async (transaction) => {
+      await transaction.send({ topic: "states", value: "" });
+      await beforeEnd();
+    });
+  const abort = () => expect(write(quick, () => Promise.reject(new Error("abort")))).rejects.toThrow("abort");
+  const check = async () => {
+    const expected = ["aborted", "committed", "open", "aborted", "committed", null, "aborted", "open"];
+    for (const path of ["records?order=oldest", "partitions/0/records?offset=0"]) {
+      const { records } = await (await fetch(`${base}/states/${path}`)).json() as SearchPage;
+      expect<unknown>(records.map(({ transaction }) => transaction)).toEqual(expected);
+    }
+    const pages = await pagesOf(`${base}/states/records?limit=1`);
+    expect<unknown>(pages.flatMap(({ records }) => records.map(({ transaction }) => transaction))).toEqual(expected.toReversed());
+  };
+  await abort();
+  await write(slow, () => {});
+  await write(slow, async () => {
+    await abort();
+    await write(quick, () => broker.produce("states", ["plain"]));
+    await abort();
+    await write(quick, check);
+  });
 });
 
 test("pages return each match once and in the order of time, whatever the sizes of records and batches", async () => {
@@ -71,7 +138,7 @@ test("pages return each match once and in the order of time, whatever the sizes 
   expect(await found("mixed/records?limit=333&order=oldest")).toEqual(all);
   const matches = all.filter((at) => at % 97 === 5);
   expect(await found('mixed/records?limit=7&contains="rest":5,')).toEqual(matches.toReversed());
-  expect(await found("mixed/records?limit=20&field=rest=5&order=oldest")).toEqual(matches);
+  expect(await found("mixed/records?limit=20&filter=value.rest==5&order=oldest")).toEqual(matches);
   expect(await found(`mixed/records?since=${now + 2_500}&until=${now + 2_503}`)).toEqual([2_502, 2_501, 2_500]);
   expect(await found("mixed/records?partitions=0&offset=2")).toEqual([20, 10, 0]);
   expect(await found("mixed/records?partitions=0&offset=398&order=oldest")).toEqual([3_980, 3_990]);

@@ -11,6 +11,7 @@ import {
   offsetAt,
   readBatches,
 } from "../../lib/broker/mod.ts";
+import { peek } from "../../lib/admin/v1/records/peek.ts";
 import type { RequestContext } from "../../lib/broker/handler.ts";
 import { importRecords } from "../../lib/broker/transfer/records.ts";
 import type { BucketLimits } from "../../lib/bucket/mod.ts";
@@ -277,6 +278,12 @@ test.each([200, 100_000])("read_committed hides only aborted records, from each 
       from = batches.at(-1)!.nextOffset;
     }
     expect(seen).toEqual(committed.filter((offset) => offset >= first));
+
+    const all = { from: first, limit: 20, maxBytes: 10_000, isCommittedOnly: false };
+    const call = { caller: EMBEDDING_CALLER, deadline: deadlineOf(cluster) };
+    const { records } = await peek(cluster.node(1).services, leaderOf(cluster), all, call, 1e6);
+    const offsetsOf = (state: string) => records.filter(({ transaction }) => transaction === state).map(({ offset }) => offset);
+    expect([offsetsOf("committed"), offsetsOf("aborted")]).toEqual([seen, [0, 1, 6, 7, 15, 16].filter((offset) => offset >= first)]);
   }
 });
 

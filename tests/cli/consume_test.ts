@@ -403,9 +403,17 @@ test("search prints only matches, and counts only them", async () => {
   expect(await found("--regex", "^[23]$", "--in", "headers")).toEqual(["k2", "k3"]);
   expect(await found("v7", "--in", "key")).toEqual([""]);
   expect((await cli("search", "orders", "k7")).out).toMatch(/^1:3 \S+ k7 v7\n$/);
-  expect(await cli("search", "orders", "--field", "id")).toMatchObject({ code: 64, error: expect.stringContaining("customer.id=7") });
-  for (const field of ["status=paid and total>100", "items[0].sku=A"]) {
-    expect(await cli("search", "orders", "--field", field)).toMatchObject({ code: 64, error: expect.stringContaining("double quotes") });
-  }
-  expect(await cli("search", "orders", "--field", "id=7")).toMatchObject({ code: 1, error: expect.stringContaining("without JSON") });
+  expect(await found("v", "--filter", 'key == "k2" || value == "v3"')).toEqual(["k2", "k3"]);
+  expect(await found("--key", "\\x6b7", "--key-decoder", "int16", "--filter", "key > 0")).toEqual([String(0x6b37)]);
+});
+
+test.each([
+  [["--filter", "true and false"], 64, "\n  true and false\n       ^^^\n"],
+  [["--filter", "true", "--in", "key"], 64, "only to TERM"],
+  [[], 64, "Add TERM"],
+  [["--filter", "value.id == 7"], 1, "without JSON"],
+  [["--filter", "key == 7"], 1, "compares text with a number"],
+  [["v", "--value-decoder", "int64"], 1, "as int64: the number needs 8 bytes"],
+])("search %j fails with a reason", async (args, code, reason) => {
+  expect(await cli("search", "orders", ...args)).toMatchObject({ code, error: expect.stringContaining(reason) });
 });

@@ -91,12 +91,15 @@ test("consume and search decode only on request, and give a hint on a terminal",
   await ok('produce t --encode --key "k" -Z gone {"id":1} {"id":9007199254740993} gone');
   await ok("produce t plain");
   expect(await ok("consume t --decode -F %k=%v;")).toBe('"k"={"id":1};"k"={"id":9007199254740993};"k"=;=plain;');
-  expect(await ok("search t --decode --field id>1 -F %o")).toBe("1");
+  expect(await ok("search t --decode --filter int(value.id)>1 -F %o")).toBe("1");
   expect(await ok("consume t -n 1 --decode-only value -F %k%v")).toBe('\0\0\0\0\x02"k"{"id":1}');
   expect(await run("consume t -n 1")).toMatchObject({ out: "\0\0\0\0\x01\x02\n", error: expect.not.stringContaining("--decode") });
-  expect((await run("search t --field id>1", { isOutTerminal: true })).error).toContain("Add --decode");
-  expect(await run("search t --field id>1")).toMatchObject({ code: 1, error: expect.stringContaining("2 records with a schema") });
-  expect(await run("search t --field id>1 --skip-errors")).toMatchObject({ code: 0, out: "" });
+  expect((await run("search t --filter int(value.id)>1", { isOutTerminal: true })).error).toContain("Add --decode");
+  expect(await run("search t --filter int(value.id)>1")).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("2 records with a schema"),
+  });
+  expect(await run("search t --filter int(value.id)>1 --skip-errors")).toMatchObject({ code: 0, out: "" });
   expect(await run("search t 9007199254740993")).toMatchObject({ out: "", error: expect.stringContaining("Add --decode") });
   expect((await run("consume t --decode", { isOutTerminal: true })).error).toBe("");
 });

@@ -11,6 +11,7 @@ const record: ShownRecord = {
   partition: 1,
   offset: 2,
   timestamp: "9007199254740993",
+  transaction: null,
   timestampType: "create",
   key: payload([0xff]),
   value: payload('=SUM("a")'),

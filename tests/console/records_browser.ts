@@ -75,16 +75,15 @@ test("a user finds one order, reads it exactly, exports it and sends it again", 
     headers: [{ value: { data: "5f2a" } }, { value: null }],
   }]);
 
-  await field(page, "Match").selectOption("JSON field");
-  await page.getByRole("alert").getByText("a path, one of").waitFor();
+  await field(page, "Match").selectOption("Filter");
   await field(page, "Search").fill("status=paid and total>100");
-  await page.getByRole("alert").getByText("only one comparison").waitFor();
+  await page.getByRole("alert").getByText("Compare with ==").waitFor();
 });
 
 test("a field search does not claim that no record matches if it has left out some", async () => {
   const cluster = await createTopic("notes");
   await ask(cluster, 1, "POST", "/topics/notes/records", { records: [{ value: '{"id":7' }] });
-  await using page = await openConsole(`${consoleUrl(cluster)}#/topics/notes/records?mode=field&q=id%3D7`);
+  await using page = await openConsole(`${consoleUrl(cluster)}#/topics/notes/records?mode=filter&q=value.id%3D%3D7`);
   await page.getByText("No match in the records that were searched").waitFor();
   await page.getByText("is not JSON").waitFor();
 });

@@ -4,7 +4,7 @@ import { type Block, blocksOf, PageRun, shows } from "./page.ts";
 
 setDefaultTimeout(120_000);
 
-const PAGES = ["first_ten_minutes.md", "http-api.md", "limits.md", "queues.md", "security.md", "tiered-storage.md"];
+const PAGES = ["filters.md", "first_ten_minutes.md", "http-api.md", "limits.md", "queues.md", "security.md", "tiered-storage.md"];
 
 describe("docs", () => {
   for (const page of PAGES) {

@@ -53,7 +53,9 @@ for (
     const topic = schemaType.toLowerCase();
     const { id } = await createTopic(topic, { schemaType, schema });
     const order = (data: unknown) => ({ value: encoded(data, { message: "Order" }) });
-    const events = eventsOf(await fetch(`http://127.0.0.1:${port}/v1/topics/${topic}/tail?field=id>1`, { headers: basic("root") }));
+    const events = eventsOf(
+      await fetch(`http://127.0.0.1:${port}/v1/topics/${topic}/tail?filter=int(value.id)>1`, { headers: basic("root") }),
+    );
     let { records } = (await events.next()).value!.data;
     expect((await produce(topic, [order({ id: 2 }), order({ id: "x" })])).body)
       .toMatchObject({ status: 400, errors: [{ path: "/records/1/value/data" }] });
@@ -63,7 +65,7 @@ for (
     await events.return();
     expect(records).toMatchObject(expected);
     expect((await get(`topics/${topic}/partitions/0/records?last=1`)).records).toMatchObject(expected);
-    for (const filter of [`contains=${BIG}`, `field=id=${BIG}`, "regex=id.*993"]) {
+    for (const filter of [`contains=${BIG}`, `filter=int(value.id)==${BIG}`, "regex=id.*993"]) {
       expect(await search(topic, filter)).toMatchObject({ records: expected, skipped: [] });
     }
   });
@@ -88,7 +90,7 @@ test("undecodable records do not fail a page, and all unknown ids share one upda
     { value: { decoded: { json: '{"id":7}' } } },
   ];
   const skipped = (offsets: readonly number[]) => offsets.map((at) => ({ detail: expect.stringContaining(`value at offset ${at}`) }));
-  expect(await search("broken", "field=id=7")).toMatchObject({ records: [{ offset: 4 }], skipped: skipped([0, 1, 2, 3]) });
+  expect(await search("broken", "filter=value.id==7")).toMatchObject({ records: [{ offset: 4 }], skipped: skipped([0, 1, 2, 3]) });
   expect(await search("broken", "contains=id")).toMatchObject({ records: [{ offset: 4 }], skipped: skipped([0, 1, 2, 3]) });
   expect(await search("broken", "contains=id&in=key")).toMatchObject({ records: [], skipped: [] });
   using current = spyOn(schemas, "current");

@@ -24,6 +24,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     packages: {
       "@node-rs/crc32": "fast CRC-32C",
       "re2js": "regular expressions in searches for records",
+      "@marcbachmann/cel-js": "filters in searches for records",
       "snappyjs": "snappy compression",
       "node:zlib": "gzip and zstd with a limit on their output",
       "node:crypto": "the hashes of SCRAM",
@@ -37,6 +38,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "@eslint-community/regexpp": "parses the patterns of JSON schemas",
       "node:crypto": "the GUIDs of schemas",
       "node:buffer": "bytes of records as numbers and text",
+      "@msgpack/msgpack": "MessagePack records",
+      "cborg": "CBOR records",
       "lossless-json": "JSON with 64-bit numbers",
       "@bufbuild/protobuf*": "Protobuf schemas and records",
       "node:module": "loads the packages above on first use",

@@ -44,6 +44,7 @@ export type BucketVerification = Json<typeof bucket.BucketVerification>;
 export type StartedBucketRestore = Json<typeof bucket.StartedRestore>;
 export type BucketConfirmation = Json<typeof bucket.Confirmation>;
 export type Move = Json<typeof moveProgress.Move>;
+export type { RecordDecoder } from "../../formats/mod.ts";
 export type Payload = Json<typeof payload.Payload>;
 export type FoundRecords = Json<typeof searchSchemas.FoundRecords>;
 export type SearchPage = Json<typeof searchSchemas.SearchPage>;

@@ -15,6 +15,12 @@ export const ProblemBody = z.object({
         path: text("The parameter's name, or a JSON pointer into the body", "/topics/0/partitions"),
         accepted: text("Accepted values", "at least 1"),
         got: field(z.string().optional(), "Rejected value, shortened; absent if the value was missing", "0"),
+        span: field(
+          z.object({ start: field(z.int().min(0), "First index", 6), end: field(z.int().min(0), "Index after the last one", 9) })
+            .optional(),
+          "The wrong part of a filter, in UTF-16 code units",
+          { start: 6, end: 9 },
+        ),
       }),
     ).optional(),
     "Invalid parameters and fields of the request",

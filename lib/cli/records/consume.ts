@@ -114,7 +114,7 @@ export async function printRecords(
   const printer = new Printer(context.out, write);
   const errors = new FetchErrors(context.io.clock, context.clients.timeoutMs);
   const decode = decoderOf(context, flags, flags["skip-errors"]);
-  const search = filter && new RecordSearch(context.out, filter, decode !== null);
+  const search = filter && new RecordSearch(context.out, filter, flags.decode || flags["decode-only"] !== null);
   const reading = {
     errors,
     partitions,
@@ -128,6 +128,7 @@ export async function printRecords(
   };
   if (flags.group === null) await alone(context, admin, { ...reading, from: from ?? "earliest" });
   else await asMember(context, admin, { ...reading, group: flags.group, reset: from === "latest" ? "latest" : "earliest" });
+  search?.printWarnings();
   if (!flags["skip-errors"] && !flags.follow) search?.checkComplete();
 }
 
@@ -358,6 +359,7 @@ async function read(
           complete.delete(keyOf(record));
           continue;
         }
+        if (reading.search?.acceptsKey(record) === false) continue;
         const shown = decode === null ? record : await decode(record).catch(flushAndThrow);
         if (shown === null || reading.search?.matches(shown) === false) continue;
         printer.print(shown);
@@ -372,7 +374,10 @@ async function read(
       for (const key of complete) unprinted.delete(key);
       if (progress.records === count) return;
       await between();
-      if (stops === null) continue;
+      if (stops === null) {
+        reading.search?.printWarnings();
+        continue;
+      }
       // The timeout starts only now, because a slow reader of the output can block the loop for any time.
       if (hasAdvanced(consumer, furthest) || records.length > 0) movedAt = clock.mono();
       if (isDone(consumer, stops) && await isAssigned()) return;

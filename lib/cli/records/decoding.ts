@@ -1,14 +1,26 @@
-/** Converts the keys and values that have a schema id to JSON, for `consume --decode` and `search --decode`. */
+/** Converts keys and values to JSON for `consume` and `search`: with their schemas, or with the decoders that the flags name. */
 import type { IncomingRecord } from "../../client/mod.ts";
-import { InvalidPayload, InvalidSchema, type ParsedSchema, type RecordPart, type SchemaId, splitSchemaId } from "../../formats/mod.ts";
+import {
+  type DecodeBytes,
+  InvalidPayload,
+  InvalidSchema,
+  loadDecoder,
+  type ParsedSchema,
+  RECORD_DECODERS,
+  type RecordPart,
+  type SchemaId,
+  splitSchemaId,
+} from "../../formats/mod.ts";
 import type { Context } from "../framework/context.ts";
 import type { FlagValues } from "../framework/declare.ts";
-import { CommandFailed } from "../framework/exit.ts";
+import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { nullFor, REGISTRY_FLAG, RegistryClient, RegistryCode } from "../schema/registry_client.ts";
 
 export const DECODE_FLAGS = {
   "decode": { type: "boolean", short: "d", help: "convert keys and values that have a schema id to JSON" },
   "decode-only": { type: "choice", choices: ["key", "value"], help: "like --decode, for one part of the record" },
+  "key-decoder": { type: "choice", choices: RECORD_DECODERS, help: "convert keys without a schema to JSON" },
+  "value-decoder": { type: "choice", choices: RECORD_DECODERS, help: "convert values without a schema to JSON" },
   "registry": REGISTRY_FLAG,
 } as const;
 
@@ -26,10 +38,10 @@ function encodedPart(record: IncomingRecord, part: RecordPart) {
 
 export const hasSchemaId = (record: IncomingRecord): boolean => (encodedPart(record, "value") ?? encodedPart(record, "key")) !== null;
 
-/** Returns null if the flags ask for no decoding. */
-export function decoderOf(context: Context, flags: FlagValues<typeof DECODE_FLAGS>, skipErrors: boolean): Decode | null {
-  const only = flags["decode-only"];
-  if (!flags.decode && only === null) return null;
+type DecodeFlags = FlagValues<typeof DECODE_FLAGS>;
+
+/** Returns a function that loads a schema from the registry, or from a cache. */
+function schemaLoader(context: Context, flags: DecodeFlags): (id: SchemaId, subject: string) => Promise<ParsedSchema> {
   const registry = new RegistryClient(context, flags.registry);
   const schemas = new Map<string, Promise<ParsedSchema>>();
   const load = async (id: SchemaId, subject: string) => {
@@ -37,21 +49,37 @@ export function decoderOf(context: Context, flags: FlagValues<typeof DECODE_FLAG
     if (schema === null) throw new InvalidSchema("the registry does not have this schema");
     return await registry.parse(schema);
   };
+  return (id, subject) => {
+    const key = `${id} ${subject}`;
+    if (!schemas.has(key) && schemas.set(key, load(id, subject)).size > SCHEMAS_MAX) schemas.delete(schemas.keys().next().value!);
+    return schemas.get(key)!;
+  };
+}
+
+/** Returns null if the flags ask for no decoding. @throws {UsageError} */
+export function decoderOf(context: Context, flags: DecodeFlags, skipErrors: boolean): Decode | null {
+  const only = flags["decode-only"];
+  const named = { key: flags["key-decoder"], value: flags["value-decoder"] };
+  if (only !== null && named[only] !== null) throw new UsageError(`Choose one of --decode-only ${only} and --${only}-decoder`);
+  const parts = (["key", "value"] as const).filter((part) => named[part] !== null || (only === null ? flags.decode : only === part));
+  if (parts.length === 0) return null;
+  const schemaOf = flags.decode || only !== null ? schemaLoader(context, flags) : null;
+  const decoders: Partial<Record<RecordPart, DecodeBytes>> = {};
   return async (record) => {
-    for (const part of only === null ? ["key", "value"] as const : [only]) {
-      const encoded = encodedPart(record, part);
-      if (encoded === null) continue;
-      const { id, payload } = encoded;
-      const subject = `${record.topic}-${part}`;
-      const key = `${id} ${subject}`;
-      if (!schemas.has(key) && schemas.set(key, load(id, subject)).size > SCHEMAS_MAX) schemas.delete(schemas.keys().next().value!);
+    for (const part of parts) {
+      const [name, bytes] = [named[part], record[part]];
+      const encoded = name === null ? encodedPart(record, part) : null;
+      if (bytes === null || name === null && encoded === null) continue;
       try {
-        record = { ...record, [part]: Buffer.from((await schemas.get(key)!).decode(payload)) };
+        const json = encoded === null
+          ? (decoders[part] ??= await loadDecoder(name!))(bytes)
+          : (await schemaOf!(encoded.id, `${record.topic}-${part}`)).decode(encoded.payload);
+        record = { ...record, [part]: Buffer.from(json) };
       } catch (error) {
         if (!(error instanceof InvalidSchema || error instanceof InvalidPayload)) throw error;
-        const message =
-          `Cannot decode the ${part} at ${record.topic}-${record.partition} offset ${record.offset} with schema ${id}: ${error.message}`;
-        const advice = part === "key" ? ", or --decode-only value if the keys have no schema" : "";
+        const how = encoded === null ? `as ${name}` : `with schema ${encoded.id}`;
+        const message = `Cannot decode the ${part} at ${record.topic}-${record.partition} offset ${record.offset} ${how}: ${error.message}`;
+        const advice = part === "key" && name === null ? ", or --decode-only value if the keys have no schema" : "";
         if (!skipErrors) throw new CommandFailed(`${message}. Add --skip-errors to skip such records${advice}`);
         context.out.error(`${message}: skipped the record`);
         return null;

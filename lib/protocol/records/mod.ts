@@ -7,7 +7,6 @@ export * from "./copies.ts";
 export { AbortedTransactions } from "./aborted_transactions.ts";
 export { crc32c, slowChecksums } from "./crc32c.ts";
 export { CompressionUnavailable, CorruptRecords, DecompressionLimitExceeded } from "./errors.ts";
-export * from "./filter.ts";
 export type { BadRecord } from "./inspect.ts";
 export { encodeRecords, forEachRecord, type NewRecord, readHeaders, type RecordHeader, type RecordView } from "./record.ts";
 export * from "./validate.ts";

@@ -17,7 +17,8 @@ const CHECKED_RECORDS_MAX = 50_000;
 type EncodedRecord = Readonly<Record<RecordPart, Uint8Array | null>> & { readonly headers: readonly RecordHeader[] };
 
 export interface DecodedPart {
-  readonly schemaId: SchemaId;
+  /** Null for a format without schemas. */
+  readonly schemaId: SchemaId | null;
   readonly subject: string | null;
   readonly version: number | null;
   readonly json: string | null;

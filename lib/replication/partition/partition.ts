@@ -13,7 +13,15 @@ import {
   validateProduceBatch,
 } from "../../protocol/records/mod.ts";
 import { isMoving, type PartitionImage, type PartitionTier } from "../../state/mod.ts";
-import type { ActiveProducer, EpochEnd, LogRead, PartitionLog, TimestampOffset, TransactionMarker } from "../../storage/types.ts";
+import type {
+  AbortedRange,
+  ActiveProducer,
+  EpochEnd,
+  LogRead,
+  PartitionLog,
+  TimestampOffset,
+  TransactionMarker,
+} from "../../storage/types.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { Deletions, deletionTarget } from "./deletions.ts";
 import { appendRefusal, MARKER_ERRORS } from "../errors.ts";
@@ -452,6 +460,10 @@ export class LocalPartition implements Partition {
     }
     await this.#deletions.complete(target, deadline);
     return this.logStartOffset;
+  }
+
+  abortedTransactions(from: number, end: number): Promise<readonly AbortedRange[]> {
+    return this.#log.abortedTransactions(from, end);
   }
 
   producers(): readonly ActiveProducer[] {

@@ -1,12 +1,13 @@
 /** Searches a range of one partition on its leader, forward or backward, in steps. */
-import { type Call, readBatches, type Services } from "../../../broker/mod.ts";
+import { type Call, type ReadBatch, readWithTransactions, type Services, type TransactionOutcome } from "../../../broker/mod.ts";
 import { forEachRecord, hasLogAppendTime, readBatchHeader, type RecordFilter, type RecordView } from "../../../protocol/mod.ts";
 import { JSON_COPIES, parsedBytesOf } from "../../memory_use.ts";
 import type { Partition } from "../../../replication/types.ts";
 import { Refused } from "../status.ts";
+import type { PartDecoder } from "./part_decoder.ts";
 import { decodeRecord, headerCountOf, HEADERS_MAX, type PeekedRecord, recordsOf } from "./peek.ts";
 import { decodedBytesOf, recordJson } from "./record_json.ts";
-import { type DecodedParts, mayHaveSchemaId, type SchemaDecoder, UNKNOWN_ID } from "../../../registry/records/mod.ts";
+import { type DecodedParts, UNKNOWN_ID } from "../../../registry/records/mod.ts";
 import type { FoundRecord, SearchQuery } from "./search_schemas.ts";
 
 /** The first read is small, because most listings need only a few records of each partition. */
@@ -16,8 +17,6 @@ const READ_BYTES_MAX = 1024 * 1024;
 const READS_MAX = 4;
 /** Number of records that are decoded at once. A batch can have millions. */
 const SLICE_RECORDS = 512;
-/** Limit for one record, whose examination cannot be interrupted. */
-const COST_MAX = 2_500_000;
 /** Size at which a key, a value or the list of headers is truncated. */
 export const SHOWN_BYTES = 16 * 1024;
 /** Time after which a partition counts as unavailable if the bucket does not send its records. */
@@ -32,7 +31,7 @@ export interface ScanContext {
   readonly topic: string;
   readonly query: SearchQuery;
   readonly filter: RecordFilter;
-  readonly decoder: SchemaDecoder | null;
+  readonly decoder: PartDecoder;
   /** Limits for the matches of one partition. The first match may exceed `bytesMax`. */
   readonly recordsMax: number;
   readonly bytesMax: number;
@@ -41,8 +40,6 @@ export interface ScanContext {
   /** Returns a promise to wait for if the current turn of the event loop has been long enough. */
   pause(): Promise<void> | null;
 }
-
-type Batch = { readonly baseOffset: number; readonly nextOffset: number; readonly bytes: Uint8Array | null };
 
 /** Returns the place of a timestamp in the order of a search. Lower ranks come first. */
 export const rankOf = (timestamp: number | bigint | string, { order }: SearchQuery): number =>
@@ -96,10 +93,10 @@ export class PartitionScan {
     const batches = this.#isForward ? await this.#read(this.start) : await this.#readBackward();
     this.#readBytes = Math.min(4 * this.#readBytes, READ_BYTES_MAX);
     if (batches.length === 0) this.#pass(this.start, this.end);
-    for (const { baseOffset, nextOffset, bytes } of batches) {
+    for (const { baseOffset, nextOffset, bytes, transaction } of batches) {
       const pause = this.#context.pause();
       if (pause !== null) await pause;
-      if (bytes !== null && !await this.#examineBatch(bytes, mustStop)) return;
+      if (bytes !== null && !await this.#examineBatch(bytes, transaction, mustStop)) return;
       this.#pass(baseOffset, nextOffset);
       if (mustStop()) return;
     }
@@ -111,22 +108,27 @@ export class PartitionScan {
     else this.end = Math.max(this.start, Math.min(this.end, first));
   }
 
-  async #read(from: number): Promise<readonly Batch[]> {
+  async #read(from: number): Promise<readonly ReadBatch[]> {
     const { services, topic, query, call } = this.#context;
     const isCommittedOnly = query.isolation === "read_committed";
     const range = { topic, partition: this.partition, from, maxBytes: this.#readBytes, isCommittedOnly };
-    const read = await readBatches(services, from < this.#local.localStartOffset ? { ...range, waitMs: BUCKET_WAIT_MS } : range, call);
+    const read = await readWithTransactions(
+      services,
+      this.#local,
+      from < this.#local.localStartOffset ? { ...range, waitMs: BUCKET_WAIT_MS } : range,
+      call,
+    );
     if (!read.ok) throw new Refused(read.error, read.message);
     return read.value;
   }
 
   /** Returns the last batches of the range, newest first. A log can only be read forward, so this guesses where they begin. */
-  async #readBackward(): Promise<readonly Batch[]> {
+  async #readBackward(): Promise<readonly ReadBatch[]> {
     for (;; this.#span = Math.ceil(this.#span / 8)) {
       // The records on the disk must not wait for the bucket.
       const { localStartOffset } = this.#local;
       const from = Math.max(this.start, this.end - this.#span, this.end > localStartOffset ? localStartOffset : 0);
-      let batches: Batch[] = [];
+      let batches: ReadBatch[] = [];
       let next = from;
       for (let reads = 0; reads < READS_MAX && next < this.end; reads++) {
         const read = await this.#read(next);
@@ -138,12 +140,12 @@ export class PartitionScan {
       const offsets = this.end - Math.min(from, batches[0]?.baseOffset ?? from);
       this.#span = Math.ceil(offsets * Math.min(8, 0.9 * this.#readBytes / bytes));
       // The last entry stands for the offsets that compaction has removed.
-      return [...batches.reverse(), { baseOffset: from, nextOffset: from, bytes: null }];
+      return [...batches.reverse(), { baseOffset: from, nextOffset: from, bytes: null, transaction: null }];
     }
   }
 
   /** Returns false if it has stopped within the batch. */
-  async #examineBatch(bytes: Uint8Array, mustStop: () => boolean): Promise<boolean> {
+  async #examineBatch(bytes: Uint8Array, transaction: TransactionOutcome, mustStop: () => boolean): Promise<boolean> {
     const { services, call, filter, decoder, query, pause, unpackedBytesMax } = this.#context;
     const header = readBatchHeader(bytes);
     let payload: Uint8Array;
@@ -154,8 +156,8 @@ export class PartitionScan {
       this.#skip(error.message);
       return true;
     }
-    const needsDecoding = decoder !== null && mayHaveSchemaId(payload, header.recordCount);
-    if (!needsDecoding && !filter.mayMatch(payload)) {
+    const needsDecoding = decoder.appliesTo(payload, header.recordCount);
+    if (!filter.mayMatch(payload, needsDecoding)) {
       this.rank = rankOf(this.#isForward || hasLogAppendTime(header) ? header.maxTimestamp : header.baseTimestamp, query);
       return true;
     }
@@ -179,8 +181,12 @@ export class PartitionScan {
           this.#skip(`Offset ${offset} has more than ${HEADERS_MAX} headers`);
         } else {
           const record = decodeRecord(header, payload, view);
-          if (needsDecoding) await this.#examineDecoded(record, await decoder.decode(record));
-          else this.#examine(record);
+          this.rank = rankOf(record.timestamp, query);
+          if (filter.acceptsKey(record.key)) {
+            const decoded = needsDecoding ? await decoder.decode(record) : undefined;
+            if (needsDecoding) await pause();
+            if (this.#matches(record, decoded)) this.#add(record, transaction, decoded);
+          }
         }
         this.#pass(offset, offset + 1);
         if (mustStop()) return false;
@@ -191,46 +197,44 @@ export class PartitionScan {
     return true;
   }
 
-  async #examineDecoded(record: PeekedRecord, decoded: DecodedParts): Promise<void> {
-    const { query, pause } = this.#context;
-    const searched = { ...record };
-    for (const part of ["key", "value"] as const) {
-      const { json = null, problem = null } = decoded[part] ?? {};
-      const isSearched = (query.contains || query.regex || query.field) && [undefined, "all", part].includes(query.in);
-      if (!isSearched) continue;
-      if (json !== null) searched[part] = Buffer.from(json);
-      else if (problem !== null && problem !== UNKNOWN_ID) this.#skip(`Cannot decode the ${part} at offset ${record.offset}: ${problem}`);
-    }
-    await pause();
-    this.#examine(record, searched, decoded);
+  /** Returns a key or value as the filter sees it. */
+  #searched(record: PeekedRecord, part: "key" | "value", decoded: DecodedParts | undefined): Uint8Array | null {
+    if (decoded?.[part] === undefined || !this.#context.filter.reads(part)) return record[part];
+    const { json, problem } = decoded[part];
+    if (json !== null) return Buffer.from(json);
+    if (problem !== UNKNOWN_ID) this.#skip(`Cannot decode the ${part} at offset ${record.offset}: ${problem}`);
+    return record[part];
   }
 
-  /** @param searched the record as the filter sees it. */
-  #examine(record: PeekedRecord, searched = record, decoded?: DecodedParts): void {
-    const { filter, query } = this.#context;
-    this.rank = rankOf(record.timestamp, query);
-    if (filter.cost(searched) > COST_MAX) {
-      return this.#skip(`Offset ${record.offset} is too large for this filter: search for plain text, or use "barnabas search"`);
-    }
-    const onUnreadable = () => {
-      const part = query.in === "key" ? "key" : "value";
-      const problem = decoded?.[part]?.problem ?? null;
-      // `#examineDecoded` has reported the other problems.
-      if (problem !== null && problem !== UNKNOWN_ID) return;
-      this.#skip(`The ${part} at offset ${record.offset} is not JSON${problem === null ? "" : `, and ${problem}`}`);
-    };
-    if (!filter.matches(searched, onUnreadable)) {
+  /** Applies the filter, and reports a record for which it cannot decide. */
+  #matches(record: PeekedRecord, decoded: DecodedParts | undefined): boolean {
+    const { filter } = this.#context;
+    const { offset, timestamp, headers } = record;
+    const key = this.#searched(record, "key", decoded);
+    const value = this.#searched(record, "value", decoded);
+    const result = filter.test({ partition: this.partition, offset, timestamp, key, value, headers });
+    if (result === "tooCostly") {
+      this.#skip(`Offset ${offset} is too large for this filter: simplify it, search for plain text, or use "barnabas search"`);
+    } else if (typeof result === "object") {
+      const problem = decoded?.[result.notJson]?.problem ?? null;
+      // `#searched` has reported the other problems.
+      const isNew = problem === null || problem === UNKNOWN_ID;
+      if (isNew) this.#skip(`The ${result.notJson} at offset ${offset} is not JSON${problem === null ? "" : `, and ${problem}`}`);
+    } else if (!result && decoded?.value?.problem === UNKNOWN_ID && filter.reads("value")) {
       // The bytes lack the names of fields and the digits of numbers. Keys are left out, because many are plain binary numbers.
-      const isUndecoded = decoded?.value?.problem === UNKNOWN_ID && !query.field && [undefined, "all", "value"].includes(query.in);
-      if (isUndecoded) this.#skip(`Searched only the bytes of the value at offset ${record.offset}: ${UNKNOWN_ID}`);
-      return;
+      this.#skip(`Searched only the bytes of the value at offset ${offset}: ${UNKNOWN_ID}`);
     }
+    return result === true;
+  }
+
+  #add(record: PeekedRecord, transaction: TransactionOutcome, decoded: DecodedParts | undefined): void {
+    const { query } = this.#context;
     let headerBytes = 0;
     const headers = record.headers.slice(0, SHOWN_HEADERS)
       .filter(({ key, value }) => (headerBytes += key.length + (value?.length ?? 0)) <= SHOWN_BYTES);
     const json = recordJson({ ...record, headers }, query, SHOWN_BYTES, decoded);
     const truncated = headers.length < record.headers.length || json.key?.truncated === true || json.value?.truncated === true;
-    this.records.push({ partition: this.partition, ...json, truncated });
+    this.records.push({ partition: this.partition, ...json, transaction, truncated });
     // The JSON of a header is much larger than an empty header.
     this.#bytes += 64 * headers.length + decodedBytesOf(json);
     for (const part of [record.key, record.value]) this.#bytes += part === null ? 0 : shownBytesOf(part);

@@ -13,13 +13,15 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const loose = new TextDecoder("utf-8", { ignoreBOM: true });
 
 const Decoded = z.object({
-  schemaId: field(z.union([z.int(), z.string()]), "The id or GUID in the record", 7),
+  schemaId: field(z.union([z.int(), z.string(), z.null()]), "The id or GUID in the record; null if the request names a decoder", 7),
   subject: field(z.string().nullable(), "A subject that has the schema; null if the caller may see none", "orders-value"),
   version: field(z.int().nullable(), "Version of the schema in `subject`", 2),
   json: field(z.string().nullable(), "The content as JSON text, with exact numbers; null if there is a `problem`", '{"id":7}'),
   truncated: field(z.boolean(), "Whether `json` was truncated", false),
   problem: field(z.string().nullable(), "The reason why the bytes were not decoded", null),
-}).openapi("Decoded", { description: "Present if the cluster has schemas, and a key or value has a schema id" });
+}).openapi("Decoded", {
+  description: "Present if the request names a decoder, or if the cluster has schemas and a key or value has a schema id",
+});
 
 export const Payload = z.object({
   format: field(z.enum(FORMATS), "Encoding of `data`", "json"),
@@ -128,7 +130,7 @@ export function fromPayload(given: z.output<typeof GivenPayload> | undefined): U
   }
 }
 
-function fromBase64(text: string): Uint8Array | null {
+export function fromBase64(text: string): Uint8Array | null {
   try {
     return Uint8Array.fromBase64(text, { lastChunkHandling: "strict" });
   } catch {

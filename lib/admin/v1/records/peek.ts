@@ -1,5 +1,5 @@
 /** Reads one page of records from a partition, limited by count and size. Commits no offsets and does not wait for new records. */
-import { type Call, readBatches, type Services } from "../../../broker/mod.ts";
+import { type Call, readWithTransactions, type Services, type TransactionOutcome } from "../../../broker/mod.ts";
 import { type Deadline, type Io, narrow } from "../../../io/mod.ts";
 import {
   addInt64,
@@ -44,8 +44,10 @@ export interface PeekRequest {
   readonly maxBytes: number;
 }
 
+type RecordOfPage = PeekedRecord & { readonly transaction: TransactionOutcome };
+
 export interface Peeked {
-  readonly records: readonly PeekedRecord[];
+  readonly records: readonly RecordOfPage[];
   /** Offset at which the next page starts. */
   readonly nextOffset: number;
 }
@@ -74,16 +76,17 @@ export async function peek(
   const { from, limit, maxBytes, isCommittedOnly } = request;
   const end = readableEnd(partition, isCommittedOnly);
   const range = { topic: partition.topic, partition: partition.partition, maxBytes: READ_BYTES, isCommittedOnly };
-  const records: PeekedRecord[] = [];
+  const records: RecordOfPage[] = [];
+  const local = services.partitions.byName(partition.topic, partition.partition);
   let offset = from;
   let bytes = 0;
   // An empty page also needs a read, because the caller sees the offsets of the partition only if the Fetch handler accepts the request.
   for (let reads = 0; reads === 0 || reads < READS_MAX && offset < end; reads++) {
-    const read = await readBatches(services, { ...range, from: offset }, call);
+    const read = await readWithTransactions(services, local, { ...range, from: offset }, call);
     if (!read.ok && read.error === "THROTTLING_QUOTA_EXCEEDED" && reads > 0) break;
     if (!read.ok) throw new Refused(read.error, read.message);
     if (read.value.length === 0) break;
-    for (const { baseOffset, nextOffset, bytes: visible } of read.value) {
+    for (const { baseOffset, nextOffset, bytes: visible, transaction } of read.value) {
       // A read can return batches that were not yet readable when the page began.
       if (baseOffset >= end) return { records, nextOffset: Math.max(from, end) };
       // One more record than fits shows where the next page starts.
@@ -99,7 +102,7 @@ export async function peek(
       for (const record of batch.records) {
         const size = sizeOf(record);
         if (records.length === limit || (records.length > 0 && bytes + size > maxBytes)) return { records, nextOffset: record.offset };
-        records.push(record);
+        records.push({ ...record, transaction });
         bytes += size;
       }
       if (batch.endsAt !== null) return { records, nextOffset: batch.endsAt };

@@ -1,5 +1,6 @@
 /** The form of a record in responses, and the parameters of all operations that read records. */
 import { z } from "@hono/zod-openapi";
+import { RECORD_DECODERS } from "../../../formats/mod.ts";
 import { int64ToJson } from "../../../protocol/mod.ts";
 import { field, int64, offset, orNull, text } from "../params.ts";
 import { FORMATS, Payload, toPayload } from "./payload.ts";
@@ -15,6 +16,14 @@ const formatParam = (what: string) =>
     example: "json",
   });
 
+const decoderParam = (what: string, example: string) =>
+  z.enum(RECORD_DECODERS).optional().openapi({
+    description:
+      `Converts ${what} to the JSON in \`decoded\`, which filters also see. Numbers are big-endian, as Java's serializers write them. ` +
+      "Default: the schema registry",
+    example,
+  });
+
 export const READ_PARAMS = {
   isolation: z.enum(["read_uncommitted", "read_committed"]).optional().openapi({
     description: "`read_uncommitted` includes the records of aborted and open transactions. `read_committed` skips aborted transactions " +
@@ -24,7 +33,15 @@ export const READ_PARAMS = {
   }),
   keyFormat: formatParam("keys"),
   valueFormat: formatParam("values and headers' values"),
+  keyDecoder: decoderParam("keys", "int64"),
+  valueDecoder: decoderParam("values", "msgpack"),
 };
+
+export const transactionField = field(
+  z.enum(["committed", "aborted", "open"]).nullable(),
+  "State of the record's transaction at the time of the read. Null if the record was written without a transaction",
+  "committed",
+);
 
 export const RECORD_FIELDS = {
   offset: offset("Offset of the record"),

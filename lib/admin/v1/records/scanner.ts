@@ -13,7 +13,7 @@ import { encodeCursor, type Range } from "./cursor.ts";
 import { BUCKET_WAIT_MS, PartitionScan, type ScanContext, SHOWN_BYTES } from "./partition_scan.ts";
 import { readableEnd } from "./peek.ts";
 import { withReadMemory } from "./read_memory.ts";
-import { SchemaDecoder } from "../../../registry/records/mod.ts";
+import { partDecoder } from "./part_decoder.ts";
 import { type FoundRecord, LIMIT, type SearchQuery } from "./search_schemas.ts";
 
 /** Time after which a leader returns what it has found. */
@@ -24,6 +24,8 @@ const LEADER_MS = 8_000;
 /** Limits for the matches of one step, which its partitions share. */
 const RECORDS_MAX = 2_000;
 const BYTES_MAX = 1024 * 1024;
+/** Limits for one record, whose examination cannot be interrupted. */
+const COST_LIMITS = { regex: 2_500_000, filter: 2_500_000 };
 
 /** Returns the memory for the matches of one step on one leader. Each partition may return one match beyond its part of the limit. */
 export const matchBytesOf = (partitions: number): number => BYTES_MAX + partitions * 3 * SHOWN_BYTES;
@@ -42,6 +44,8 @@ export interface Scanned {
   readonly after: Range;
   readonly records: readonly FoundRecord[];
   readonly skipped: readonly string[];
+  /** See `RecordFilter.warnings`. They concern all partitions of the step, and only one row has them. */
+  readonly warnings: readonly string[];
   /** See `PartitionScan.rank`. */
   readonly rank: number;
   readonly failure: { readonly detail: string; readonly isThrottled: boolean } | null;
@@ -50,11 +54,17 @@ export interface Scanned {
 /** @throws {Refused} */
 async function filterOf(query: SearchQuery): Promise<RecordFilter> {
   try {
-    return await compileFilter(query);
+    return await compileFilter({ ...query, key: query.key === undefined ? undefined : Uint8Array.fromBase64(query.key) }, COST_LIMITS);
   } catch (error) {
     if (!(error instanceof InvalidFilter)) throw error;
-    const { term, accepted, message } = error;
-    throw new Refused("INVALID_REQUEST", message, [{ in: "query", path: term, accepted, got: query[term]!.slice(0, 100) }]);
+    const { term, accepted, message, span } = error;
+    throw new Refused("INVALID_REQUEST", message, [{
+      in: "query",
+      path: term,
+      accepted,
+      got: query[term]!.slice(0, 100),
+      ...(span && { span }),
+    }]);
   }
 }
 
@@ -70,7 +80,7 @@ export class Scanner {
 
   /** @throws {Refused} if the filter is invalid. */
   async checkFilter(query: SearchQuery, { deadline }: Call): Promise<void> {
-    if (query.regex === undefined) await filterOf(query);
+    if (query.regex === undefined && query.filter === undefined) await filterOf(query);
     else await this.#enqueue(() => filterOf(query), deadline);
   }
 
@@ -190,7 +200,7 @@ export class Scanner {
       topic: topic.name,
       query,
       filter: await filterOf(query),
-      decoder: SchemaDecoder.of(this.#services, topic.name, call),
+      decoder: await partDecoder(this.#services, topic.name, query, call),
       recordsMax: Math.min(query.limit ?? LIMIT, Math.ceil(RECORDS_MAX / share)),
       bytesMax: BYTES_MAX / share,
       unpackedBytesMax,
@@ -207,10 +217,12 @@ export class Scanner {
       if (next === undefined || next.isFull || !next.prepare()) break;
       await step(next, stopAt);
     }
+    const firstRead = ranges.findIndex(({ start, end }) => start < end);
     return scans.map((scan, at) => {
       const { partition, start, end, records, skipped, rank } = scan;
       const before = { partition, start: ranges[at]!.start, end: ranges[at]!.end };
-      return { before, after: { partition, start, end }, records, skipped, rank, failure: failures.get(scan) ?? null };
+      const warnings = at === firstRead ? context.filter.warnings() : [];
+      return { before, after: { partition, start, end }, records, skipped, warnings, rank, failure: failures.get(scan) ?? null };
     });
   }
 }
@@ -222,7 +234,7 @@ interface OpenRange {
 }
 
 const failed = (range: Range, failure: Scanned["failure"]): Scanned => (
-  { before: range, after: range, records: [], skipped: [], rank: 0, failure }
+  { before: range, after: range, records: [], skipped: [], warnings: [], rank: 0, failure }
 );
 
 /** Describes an error that concerns one partition. Throws all other errors again. */

@@ -40,12 +40,19 @@ export async function search(
 
 const sizeOf = ({ start = 0, end = start }: Range): number => end - start;
 
-export function notesOf(rows: readonly Scanned[]): Omit<FoundRecords, "records"> {
+/** Maximum number of warnings about the filter in one page, or in a whole tail. */
+const WARNINGS_MAX = 10;
+
+/** @param warned the warnings that the client already has. The new ones are added. */
+export function notesOf(rows: readonly Scanned[], warned = new Set<string>()): Omit<FoundRecords, "records"> {
+  const isNew = (warning: string) => warned.size < WARNINGS_MAX && !warned.has(warning) && warned.add(warning);
   return {
     unavailable: rows.flatMap(({ before: { partition }, failure }) =>
       failure === null || failure.isThrottled ? [] : { partition, detail: failure.detail }
     ),
-    skipped: rows.flatMap(({ before: { partition }, skipped }) => skipped.map((detail) => ({ partition, detail }))),
+    skipped: rows.flatMap(({ before: { partition }, skipped, warnings }) =>
+      [...warnings.filter(isNew), ...skipped].map((detail) => ({ partition, detail }))
+    ),
   };
 }
 

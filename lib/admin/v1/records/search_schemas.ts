@@ -1,29 +1,37 @@
 /** Parameters and responses of the operations that search and tail a topic. */
 import { z } from "@hono/zod-openapi";
-import { FILTER_LENGTH_MAX, RECORD_PARTS } from "../../../protocol/mod.ts";
+import { RECORD_PARTS, TERM_LENGTH_MAX } from "../../../protocol/mod.ts";
 import { count, field, flag, int64Param, integerParam, OFFSET_MAX, partitionIndex, text } from "../params.ts";
-import { READ_PARAMS, RECORD_FIELDS } from "./record_json.ts";
+import { fromBase64 } from "./payload.ts";
+import { READ_PARAMS, RECORD_FIELDS, transactionField } from "./record_json.ts";
 
 export const LIMIT = 50;
 export const LIMIT_MAX = 1_000;
+/** Length of 4 KiB in base64. */
+const KEY_LENGTH_MAX = 5_464;
 
-const term = (description: string, example: string) => z.string().max(FILTER_LENGTH_MAX).optional().openapi({ description, example });
+const term = (description: string, example: string) => z.string().max(TERM_LENGTH_MAX).optional().openapi({ description, example });
 
 export const TAIL_PARAMS = {
   partitions: z.string().max(1_000).regex(/^\d{1,9}(-\d{1,9})?(,\d{1,9}(-\d{1,9})?)*$/, "a list such as 0,3-5").optional()
     .openapi({ description: "Partitions to read, at most 500. Default: all", example: "0" }),
   contains: term("Only records that contain this text. Case-sensitive, and by far the fastest filter", "A-1042"),
   regex: term("Only records with a match of this regular expression, in RE2 syntax", "(?i)refund(ed)?"),
-  field: term(
-    "Only records with JSON for which this comparison is true: a path with dots, one of `=` `!=` `<` `<=` `>` `>=`, and a value. " +
-      "Only one comparison. Names and values with spaces or other special characters need double quotes",
-    "customer.id=7",
-  ),
   in: z.enum(RECORD_PARTS).optional().openapi({
-    description: "Part of the record to which the filters apply. `headers` means their names and values",
+    description: "Part of the record to which `contains` and `regex` apply. `headers` means their names and values",
     default: "all",
     example: "value",
   }),
+  filter: z.string().optional().openapi({
+    description: "Only records for which this condition in CEL is true. It has up to 2000 characters, and the variables `key`, `value`, " +
+      "`keyText`, `valueText`, `headers`, `partition`, `offset`, `timestamp` and `timestampMs`",
+    example: 'value.status == "paid" && value.total > 100',
+  }),
+  key: z.string().max(KEY_LENGTH_MAX).refine(
+    (text) => !/\s/.test(text) && fromBase64(text) !== null,
+    "base64 with its padding, and %2B for a plus sign",
+  ).optional()
+    .openapi({ description: "Only records with exactly this key: its bytes in base64, up to 4 KiB", example: "QS0xMDQy" }),
   ...READ_PARAMS,
   cursor: z.string().optional().openapi({
     description: "Continues after an earlier response. Repeat the other parameters",
@@ -47,6 +55,7 @@ export type SearchQuery = z.output<z.ZodObject<typeof SEARCH_PARAMS>>;
 const FoundRecord = z.object({
   partition: partitionIndex,
   ...RECORD_FIELDS,
+  transaction: transactionField,
   truncated: flag("Whether bytes or headers are missing. Read the record from its partition to get all of it", false),
 }).openapi("FoundRecord");
 export type FoundRecord = z.output<typeof FoundRecord>;
@@ -58,7 +67,8 @@ export const FoundRecords = z.object({
   records: field(z.array(FoundRecord), "Matching records, merged by timestamp. The records of one partition are ordered by offset", []),
   unavailable: notes("Partitions that cannot be read now. They stay in the cursor", "Partition 2 has no leader"),
   skipped: notes(
-    "Records that might match, but were too large, could not be decoded, or are not JSON for `field`, at most ten reasons for each partition",
+    "Records that might match, but were too large, could not be decoded, or are not JSON for `filter`, at most ten reasons for each partition. " +
+      "Also the parts of `filter` that have worked for none of the examined records, such as a misspelled field",
     "Offset 7 is too large for this filter",
   ),
 }).openapi("FoundRecords");

@@ -29,6 +29,7 @@ export class Tail {
   /** Partitions whose step is pending or in `#finished`. */
   readonly #busy = new Set<number>();
   readonly #finished: Promise<readonly Scanned[]>[] = [];
+  readonly #warned = new Set<string>();
   #onFinished = (): void => {};
   /** While false, the next event waits for a new step on each leader that has none pending. */
   #isStarted = false;
@@ -64,7 +65,7 @@ export class Tail {
       else this.#failed.set(partition, row);
     }
     const { records } = merge(rows, this.#query, Infinity, () => false);
-    const data = { records, unavailable: notesOf([...this.#failed.values()]).unavailable, skipped: notesOf(rows).skipped };
+    const data = { records, unavailable: notesOf([...this.#failed.values()]).unavailable, skipped: notesOf(rows, this.#warned).skipped };
     return { id: encodeCursor(this.#topic, [...this.#ranges.values()]), data };
   }
 

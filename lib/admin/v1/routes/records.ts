@@ -22,13 +22,13 @@ import {
   topicName,
   unsignedInt64,
 } from "../params.ts";
+import { partDecoder } from "../records/part_decoder.ts";
 import { partEncoder } from "../records/part_encoder.ts";
 import { fromPayload, GivenKeyOrValue, GivenPayload } from "../records/payload.ts";
 import { peek, readableEnd } from "../records/peek.ts";
 import { produceRecords, type RecordToProduce } from "../records/produce.ts";
 import { withReadMemory } from "../records/read_memory.ts";
-import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson } from "../records/record_json.ts";
-import { SchemaDecoder } from "../../../registry/records/mod.ts";
+import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson, transactionField } from "../records/record_json.ts";
 import { ProblemBody } from "../schemas.ts";
 import { kafkaProblem, Refused, statusOf } from "../status.ts";
 import { topicNamed } from "../topic_schemas.ts";
@@ -41,7 +41,7 @@ const BYTES_MAX = 1_048_576;
 const RECORDS_MAX = 1_000;
 
 export const RecordPage = z.object({
-  records: field(z.array(z.object(RECORD_FIELDS)), "Ordered by offset", []),
+  records: field(z.array(z.object({ ...RECORD_FIELDS, transaction: transactionField })), "Ordered by offset", []),
   startOffset: offset("First readable offset", 0),
   highWatermark: offset("Offset after the last readable record", 2000),
   lastStableOffset: offset("Offset at which `read_committed` stops: the start of the first open transaction, or the high watermark", 2000),
@@ -135,14 +135,14 @@ function listRecordsRoute(api: Api, services: RegistryServices): void {
     const call = { caller, deadline };
     const { records, nextOffset } = await withReadMemory(services, call, JSON_COPIES * maxBytes, async (unpackedBytesMax) => {
       const page = await peek(services, partition, { from, limit, maxBytes, isCommittedOnly }, call, unpackedBytesMax);
-      const decoder = SchemaDecoder.of(services, params.topic, call);
+      const decoder = await partDecoder(services, params.topic, query, call);
       const shown = [];
       let decodedBytes = 0;
       for (const record of page.records) {
-        const json = recordJson(record, query, maxBytes, await decoder?.decode(record));
+        const json = recordJson(record, query, maxBytes, await decoder.decode(record));
         decodedBytes += decodedBytesOf(json);
         if (shown.length > 0 && decodedBytes > maxBytes) break;
-        shown.push(json);
+        shown.push({ ...json, transaction: record.transaction });
       }
       return { records: shown, nextOffset: page.records[shown.length]?.offset ?? page.nextOffset };
     });

@@ -25,7 +25,7 @@ export function searchRoutes(api: Api, services: RegistryServices): void {
       "Returns the records of all partitions that match all given filters. A request searches for a fraction of a second, so a page may " +
       "be short or empty: repeat the request with `cursor` until that is null. To cancel, stop asking. A search does not see records " +
       "that arrive after its first request. Keys, values and headers are truncated at 16 KiB. The filters see the decoded " +
-      "JSON of keys and values that have a schema.",
+      "JSON of keys and values that have a schema or a decoder.",
     query: SEARCH_PARAMS,
     answer: SearchPage,
     answers: { 200: "The next matches, and the progress" },

@@ -56,7 +56,6 @@ export function NoAccess({ user: { principal, groups } }: { readonly user: Me })
     <Page title="You have no access yet">
       <div class="no-access card stack">
         <p>You are logged in, but no ACL allows you anything.</p>
-        <Facts facts={{ "You are": principal, "Your groups": names }} />
         <p>
           Ask an administrator for ACLs for you or for one of your groups: "read" on a topic shows its records, and "describe" on the
           cluster shows the overview. They are added under Security. This page then continues by itself.
@@ -64,6 +63,7 @@ export function NoAccess({ user: { principal, groups } }: { readonly user: Me })
         <div>
           <Button onClick={() => copy(request)}>Copy a request</Button>
         </div>
+        <Facts facts={{ "You are": principal, "Your groups": names }} />
       </div>
     </Page>
   );

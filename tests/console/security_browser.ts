@@ -46,6 +46,10 @@ test("an administrator creates a user with ACLs and a quota, and deletes them", 
   await press(page, "Close");
   await page.getByRole("cell", { name: HOSTILE, exact: true }).waitFor();
   await checkView(page, "users");
+  await press(page, `Change password of ${HOSTILE}`);
+  for (const label of ["Password", "Password again"]) await fill(page, label, "secret");
+  await press(page, "Change");
+  await page.getByText("Changed the password").waitFor();
   await press(page, `Delete ${HOSTILE}`);
   await submitLoss(page, "Delete user", "Deletes the password");
   await page.getByText("Deleted the user").waitFor();

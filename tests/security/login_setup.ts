@@ -58,7 +58,7 @@ export class LoginPort {
   readonly lines: string[] = [];
   readonly fatal: string[] = [];
   /** Answers the broker's HTTP requests. */
-  respond: (request: Request) => Response | Promise<Response> = () => new Response(null, { status: 404 });
+  respond: (request: Request) => Response = () => new Response(null, { status: 404 });
   readonly features = new Map([[VERSION_FEATURE, VERSION_LEVEL_MAX]]);
   readonly #image;
   readonly #onApplied: ((delta: unknown, image: unknown) => void)[] = [];

@@ -4,7 +4,7 @@
  */
 import * as oauth from "oauth4webapi";
 import type { SignOnRules } from "../../../config/mod.ts";
-import { type Deadline, InvariantBroken, type Io } from "../../../io/mod.ts";
+import { type Deadline, DeadlineExceeded, InvariantBroken, type Io } from "../../../io/mod.ts";
 import { hash, SaslFailed } from "../../../protocol/mod.ts";
 import { claimAt, type Claims, type TokenUser, userOf } from "./claims.ts";
 import type { SignOnReturn, SignOnStart } from "./types.ts";
@@ -131,7 +131,8 @@ export class SingleSignOn {
 
   #send(request: Request, deadline: Deadline): Promise<Response> {
     return this.#io.net.fetch(request, deadline).catch((error: Error) => {
-      throw new SaslFailed(`the node gets no response from the identity provider (${error.message})`);
+      const detail = error instanceof DeadlineExceeded ? `within ${PROVIDER_MS / 1_000} seconds` : `(${error.message})`;
+      throw new SaslFailed(`the node gets no response from the identity provider ${detail}`);
     });
   }
 

@@ -9,6 +9,9 @@ export type ShownRecord = Responses.FoundRecords["records"][number];
 
 export const idOf = ({ partition, offset }: ShownRecord): string => `${partition}:${offset}`;
 
+/** Returns `1042 of partition 2` for the id `2:1042`. */
+export const placeOf = (id: string): string => id.split(":").reverse().join(" of partition ");
+
 /** The schema of `data` also allows JSON values, which the console never requests. */
 export const base64Of = ({ data }: Payload): string => data as string;
 
@@ -41,13 +44,15 @@ export const looseText = (payload: Payload): string => new TextDecoder("utf-8", 
 const pair = (byte: number): string => byte.toString(16).padStart(2, "0");
 export const hexOf = (payload: Payload): string => Array.from(bytesOf(payload), pair).join("");
 
-/** Returns lines with the position, 16 bytes and their ASCII characters. */
+const LINE_BYTES = 8;
+
+/** Returns lines with the position, a few bytes and their ASCII characters. */
 export function hexDump(payload: Payload): string {
   const bytes = bytesOf(payload);
-  return Array.from({ length: Math.ceil(bytes.length / 16) }, (_, line) => {
-    const row = [...bytes.subarray(16 * line, 16 * line + 16)];
+  return Array.from({ length: Math.ceil(bytes.length / LINE_BYTES) }, (_, line) => {
+    const row = [...bytes.subarray(LINE_BYTES * line, LINE_BYTES * (line + 1))];
     const ascii = String.fromCharCode(...row.map((byte) => byte >= 0x20 && byte < 0x7f ? byte : 0x2e));
-    return `${(16 * line).toString(16).padStart(6, "0")}  ${row.map(pair).join(" ").padEnd(47)}  ${ascii}`;
+    return `${(LINE_BYTES * line).toString(16).padStart(6, "0")}  ${row.map(pair).join(" ").padEnd(3 * LINE_BYTES - 1)}  ${ascii}`;
   }).join("\n");
 }
 

@@ -1,11 +1,13 @@
 /** The fields above the list of records. Their values are parameters of the URL. */
 import { useEffect, useState } from "preact/hooks";
 import { Button, Checkbox, param, type Query, Select, setParams, TextField, timeFromInput, timeToInput, zoneName } from "../ui/mod.ts";
+import type { ShownRecord } from "./bytes.ts";
+import { FilterField } from "./filter_field.tsx";
 
 const TYPING_MS = 250;
 
-const MODES = [["", "Text"], ["regex", "Regular expression"], ["filter", "Filter"]] as const;
-const EXAMPLES = { "": "Text in a key, value or header (case-sensitive)", regex: "(?i)refund(ed)?", filter: "value.customer.id == 7" };
+const MODES = [["", "Text"], ["regex", "Regular expression"]] as const;
+const EXAMPLES = { "": "Any text", regex: "(?i)refund(ed)?" };
 const PARTS = [["", "Everywhere"], ["key", "Key"], ["value", "Value"], ["headers", "Headers"]] as const;
 const ORDERS = [["", "Newest first"], ["oldest", "Oldest first"]] as const;
 
@@ -15,7 +17,9 @@ const mode = () => MODES.find(([name]) => name === param("mode"))?.[0] ?? "";
 /** Returns the parameters of the API that a search and a tail share. */
 export const filterQuery = (): Query => ({
   [mode() || "contains"]: param("q").trim(),
-  in: param("in"),
+  in: param("q").trim() && param("in"),
+  filter: param("filter"),
+  key: param("key"),
   partitions: param("partitions").replace(/\s/g, ""),
   isolation: param("isolation"),
 });
@@ -24,8 +28,8 @@ export const filterQuery = (): Query => ({
 export const rangeQuery = (): Query => Object.fromEntries(["order", "offset", "since", "until"].map((name) => [name, param(name)]));
 
 export const NO_RANGE = { order: null, offset: null, since: null, until: null };
-const NO_MORE_FILTERS = { ...NO_RANGE, partitions: null, isolation: null };
-export const NO_FILTERS = { ...NO_MORE_FILTERS, q: null, mode: null, in: null };
+const NO_MORE_FILTERS = { ...NO_RANGE, partitions: null, isolation: null, mode: null, in: null };
+export const NO_FILTERS = { ...NO_MORE_FILTERS, q: null, filter: null, key: null };
 
 /** Like `bind`, but changes the URL only after a pause in the typing. */
 function useTyped(name: string) {
@@ -39,7 +43,13 @@ function useTyped(name: string) {
   return { value, onChange };
 }
 
-export function Filters({ partitionCount, isLive }: { readonly partitionCount: number; readonly isLive: boolean }) {
+interface FiltersProps {
+  readonly partitionCount: number;
+  readonly isLive: boolean;
+  readonly sample: readonly ShownRecord[];
+}
+
+export function Filters({ partitionCount, isLive, sample }: FiltersProps) {
   const [term, partitions, offset] = [useTyped("q"), useTyped("partitions"), useTyped("offset")];
   const hasMore = Object.keys(NO_MORE_FILTERS).some((name) => param(name) !== "");
   const [isExpanded, setExpanded] = useState(hasMore);
@@ -53,12 +63,13 @@ export function Filters({ partitionCount, isLive }: { readonly partitionCount: n
     <div class="record-filters" role="search" aria-label="Records">
       <div class="toolbar">
         <TextField label="Search" type="search" placeholder={EXAMPLES[mode()]} {...term} />
-        <Select label="Match" options={MODES} {...bind("mode")} />
-        <Select label="In" options={PARTS} {...bind("in")} />
+        <FilterField sample={sample} />
         <Button kind="quiet" onClick={toggle}>{isExpanded ? "Fewer filters" : "Time, offset, partition…"}</Button>
       </div>
       {isExpanded && (
         <div class="toolbar">
+          <Select label="Search for" options={MODES} {...bind("mode")} />
+          <Select label="Search in" options={PARTS} {...bind("in")} />
           <Select label="Order" options={ORDERS} disabled={isLive} {...bind("order")} />
           <TextField label="Partitions" placeholder={partitionCount === 1 ? "0" : `0-${partitionCount - 1}`} {...partitions} />
           <TextField label="Start at offset" type="number" min={0} disabled={isLive} {...offset} />

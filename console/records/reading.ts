@@ -1,15 +1,19 @@
 /** Loads records: the pages of a search, the events of a tail, and single records. */
-import { useEffect, useRef, useState } from "preact/hooks";
-import { api, ApiError, apiResponse, type Query, type Responses } from "../ui/mod.ts";
-import type { ShownRecord } from "./bytes.ts";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { api, ApiError, apiResponse, type Loaded, type Query, type Responses, useData } from "../ui/mod.ts";
+import { idOf, type ShownRecord } from "./bytes.ts";
+import { isComplete } from "./fields/field.ts";
+import { decoderQuery } from "./view.ts";
 
 const AS_BYTES = { keyFormat: "base64", valueFormat: "base64" };
 const PAGE_RECORDS = 100;
+const PAGE_RECORDS_MAX = 1_000;
 export const SEARCH_RECORDS_MAX = 10_000;
 export const TAIL_RECORDS_MAX = 2_000;
 const NOTES_MAX = 20;
 const RECORD_BYTES_MAX = 1024 * 1024;
 const RETRY_MS = 1_000;
+const OUTCOMES_MS = 2_000;
 /** A tail sends an event every few seconds, so a longer silence means a lost connection. */
 const SILENCE_MS = 20_000;
 
@@ -38,7 +42,7 @@ export function useSearch(topic: string, query: Query, generation: unknown) {
     if (!isRunning) return;
     const attempt = new AbortController();
     const { signal } = attempt;
-    const limit = Math.min(1_000, state.wanted - state.records.length);
+    const limit = Math.min(PAGE_RECORDS_MAX, state.wanted - state.records.length);
     api<Responses.SearchPage>("GET", ["topics", topic, "records"], {
       query: { ...query, ...AS_BYTES, limit, cursor: state.cursor },
       signal,
@@ -132,9 +136,42 @@ async function follow(topic: string, query: Query, stop: AbortSignal, add: (id: 
   }
 }
 
+/** Reads uncommitted records again until their transactions end. A tail gets nearly all transactional records before their commit. */
+export function useOutcomes(topic: string, query: Query, listed: readonly ShownRecord[]) {
+  const ended = useMemo(() => new WeakMap<ShownRecord, ShownRecord>(), []);
+  const isOpen = (record: ShownRecord) => record.transaction === "open" && !ended.has(record);
+  const load = async (signal: AbortSignal) => {
+    for (const [partition, open] of Map.groupBy(listed.filter(isOpen), ({ partition }) => partition)) {
+      const byOffset = new Map(open.map((record) => [record.offset, record]));
+      const [first, last] = [Math.min(...byOffset.keys()), Math.max(...byOffset.keys())];
+      const count = listed.filter((record) => record.partition === partition && record.offset >= first && record.offset <= last).length;
+      const range = { partitions: partition, order: "oldest", offset: first, limit: Math.min(PAGE_RECORDS_MAX, count) };
+      const page = await api<Responses.SearchPage>("GET", ["topics", topic, "records"], {
+        query: { ...query, ...AS_BYTES, ...range },
+        signal,
+      });
+      for (const record of page.records) {
+        if (record.transaction !== "open" && byOffset.has(record.offset)) ended.set(byOffset.get(record.offset)!, record);
+      }
+    }
+  };
+  const loaded = useData(load, [topic], listed.some(isOpen) ? OUTCOMES_MS : null);
+  return { records: useMemo(() => listed.map((record) => ended.get(record) ?? record), [listed, loaded]), error: loaded.error };
+}
+
+/** Returns the record with an id such as `2:1042`. Loads it, unless the list has all of it. */
+export function useRecord(topic: string, id: string, records: readonly ShownRecord[]): Loaded<ShownRecord> {
+  const listed = records.find((record) => idOf(record) === id);
+  const complete = listed && isComplete(listed) ? listed : undefined;
+  const [partition = NaN, offset = NaN] = id.split(":").map(Number);
+  const keys = [topic, id, ...Object.values(decoderQuery(topic)), listed?.transaction === "open"];
+  const loaded = useData(async (signal) => complete ?? await loadRecord(topic, partition, offset, signal), keys, null);
+  return complete ? { data: complete, error: undefined } : loaded;
+}
+
 /** Returns a record with up to 1 MiB of its key and value. */
 export async function loadRecord(topic: string, partition: number, offset: number, signal?: AbortSignal): Promise<ShownRecord> {
-  const query = { offset, limit: 1, maxBytes: RECORD_BYTES_MAX, ...AS_BYTES };
+  const query = { offset, limit: 1, maxBytes: RECORD_BYTES_MAX, ...AS_BYTES, ...decoderQuery(topic) };
   const page = await api<Responses.RecordPage>("GET", ["topics", topic, "partitions", partition, "records"], { query, signal });
   const [record] = page.records;
   if (record?.offset !== offset) {

@@ -3,55 +3,56 @@ import { useMemo, useState } from "preact/hooks";
 import {
   Badge,
   Button,
-  type Column,
   DialogButton,
   Empty,
-  formatBytes,
   formatCount,
-  formatTime,
   hrefWith,
   Loading,
   may,
+  Name,
   navigate,
   Notice,
   param,
   plural,
   setParams,
   Table,
-  zoneName,
 } from "../ui/mod.ts";
-import { base64Of, hexOf, idOf, type Payload, readableText, type ShownRecord } from "./bytes.ts";
-import { RecordDialog } from "./details.tsx";
+import { idOf, type ShownRecord } from "./bytes.ts";
+import { changesColumn, fieldColumns, positionColumns, SIZE_COLUMN } from "./columns.tsx";
+import { ColumnsDialog } from "./columns_dialog.tsx";
 import { ExportDialog } from "./export_dialog.tsx";
+import { predecessorsOf } from "./fields/changes.ts";
+import { fieldAt } from "./fields/field.ts";
+import { SearchError } from "./filter_field.tsx";
 import { filterQuery, Filters, NO_FILTERS, NO_RANGE, rangeQuery } from "./filters.tsx";
+import { RecordPane } from "./pane/pane.tsx";
 import { ProduceDialog } from "./produce.tsx";
-import { type Note, type Search, SEARCH_RECORDS_MAX, TAIL_RECORDS_MAX, useSearch, useTail } from "./reading.ts";
+import { type Note, type Search, SEARCH_RECORDS_MAX, TAIL_RECORDS_MAX, useOutcomes, useSearch, useTail } from "./reading.ts";
+import { type ColumnChoice, decoderQuery, useChoicesInUrl, useColumnChoice } from "./view.ts";
 import "./records.css";
 
 export function Records(
   { topic }: { readonly topic: { readonly name: string; readonly partitionCount: number; readonly internal: boolean } },
 ) {
   const { name } = topic;
-  const [reloads, setReloads] = useState(0);
-  const live = param("live");
-  const tail = useTail(name, filterQuery(), live);
-  // A search that starts after the tail has begun leaves no gap between their records.
-  const search = useSearch(name, { ...filterQuery(), ...live === "" && rangeQuery() }, [reloads, tail.hasBegun]);
-  const isTailFull = tail.records.length >= TAIL_RECORDS_MAX;
-  const records = useMemo(() => {
-    const all = isTailFull ? tail.records : [...tail.records, ...search.records];
-    return [...new Map(all.map((record) => [idOf(record), record])).values()];
-  }, [tail.records, search.records]);
-  const reload = () => live === "" && setReloads(reloads + 1);
+  useChoicesInUrl(name);
+  const listing = useListing(name);
+  const { records, search, tail, live, isTailFull, outcomeError, reload } = listing;
+  const columns = useColumnChoice(name, records);
   return (
-    <div class="stack">
-      <Filters partitionCount={topic.partitionCount} isLive={live !== ""} />
+    <div class="stack records">
+      <Filters partitionCount={topic.partitionCount} isLive={live !== ""} sample={columns.sample} />
+      {search.error && <SearchError error={search.error} />}
       <div class="row">
         {live !== "" && <Badge tone={live !== "on" ? "neutral" : tail.error ? "warning" : "good"}>{liveText(live, tail)}</Badge>}
+        {param("key") !== "" && <HistoryTitle record={records[0]} />}
         {isTailFull
           ? <span class="muted">The latest {plural(TAIL_RECORDS_MAX, "record")}</span>
           : <Status search={search} count={records.length} />}
         <div class="actions">
+          <DialogButton dialog={(close) => <ColumnsDialog topic={name} records={records} columns={columns} onClose={close} />}>
+            Columns
+          </DialogButton>
           {live === "" && <Button onClick={reload}>Refresh</Button>}
           <Button onClick={() => setParams({ ...NO_RANGE, live: live === "on" ? "paused" : "on" })}>
             {live === "" ? "Live tail" : live === "on" ? "Pause" : "Resume"}
@@ -67,21 +68,71 @@ export function Records(
           )}
         </div>
       </div>
-      {search.error && <Notice tone="bad">{search.error.message}</Notice>}
+      {columns.isInvalid && <Notice tone="warning">The columns in this link are no paths such as value.status. Choose them again.</Notice>}
       {live === "on" && tail.error && !search.error && <Notice tone="warning">The live tail is interrupted. {tail.error.message}</Notice>}
+      {outcomeError && <Notice tone="warning">The mark "Uncommitted" may be outdated. {outcomeError.message}</Notice>}
       <Notes title="Some partitions cannot be read now." notes={tail.hasBegun ? tail.unavailable : search.unavailable} />
       <Notes title="Some records were not searched." notes={[...tail.skipped, ...search.skipped]} />
-      <Table
-        label="Records"
-        rows={records}
-        columns={columns()}
-        keyOf={idOf}
-        empty={<NoRecords search={search} isLive={live === "on"} />}
-        onRowClick={(record) => navigate(hrefWith({ record: idOf(record) }))}
-        isSelected={(record) => idOf(record) === param("record")}
-      />
-      {param("record") !== "" && <RecordDialog key={param("record")} topic={name} id={param("record")} onSent={reload} />}
+      <ListAndPane topic={name} listing={listing} columns={columns} />
     </div>
+  );
+}
+
+/** Loads the records that the URL asks for. */
+function useListing(topic: string) {
+  const [reloads, setReloads] = useState(0);
+  const live = param("live");
+  const query = { ...filterQuery(), ...decoderQuery(topic) };
+  const tail = useTail(topic, query, live);
+  // A search that starts after the tail has begun leaves no gap between their records.
+  const search = useSearch(topic, { ...query, ...live === "" && rangeQuery() }, [reloads, tail.hasBegun]);
+  const isTailFull = tail.records.length >= TAIL_RECORDS_MAX;
+  const listed = useMemo(() => {
+    const all = isTailFull ? tail.records : [...tail.records, ...search.records];
+    return [...new Map(all.map((record) => [idOf(record), record])).values()];
+  }, [tail.records, search.records]);
+  const { records, error: outcomeError } = useOutcomes(topic, query, listed);
+  return { records, search, tail, live, isTailFull, outcomeError, reload: () => live === "" && setReloads(reloads + 1) };
+}
+
+interface ListProps {
+  readonly topic: string;
+  readonly listing: ReturnType<typeof useListing>;
+  readonly columns: ColumnChoice;
+}
+
+function ListAndPane({ topic, listing: { records, search, live, reload }, columns }: ListProps) {
+  const openId = param("record");
+  const [hasPane, isHistory] = [openId !== "", param("key") !== ""];
+  const isOldestFirst = live === "" && param("order") === "oldest";
+  const predecessors = useMemo(() => predecessorsOf(!isHistory ? [] : isOldestFirst ? records : records.toReversed()), [records]);
+  // In a history, the changes replace the proposed columns.
+  const fields = isHistory && param("columns") === "" ? [] : fieldColumns(columns, records);
+  const content = isHistory ? [changesColumn(predecessors), ...fields.filter(({ id }) => id !== "key")] : fields;
+  return (
+    <div class={hasPane ? "with-pane" : ""}>
+      <div>
+        <Table
+          label="Records"
+          rows={records}
+          columns={[...positionColumns(records, hasPane), ...content, ...hasPane ? [] : [SIZE_COLUMN]]}
+          keyOf={idOf}
+          empty={<NoRecords search={search} isLive={live === "on"} />}
+          onRowClick={(record) => navigate(hrefWith({ record: idOf(record) }))}
+          isSelected={(record) => idOf(record) === openId}
+        />
+      </div>
+      {hasPane && <RecordPane id={openId} onEnd={search.more} onSent={reload} {...{ topic, records, predecessors, columns }} />}
+    </div>
+  );
+}
+
+function HistoryTitle({ record }: { readonly record: ShownRecord | undefined }) {
+  return (
+    <>
+      <strong class="history-title">History of {record ? <Name>{fieldAt(record, ["key"])!.text}</Name> : "a key"}</strong>
+      <a href={hrefWith({ key: null })}>Show all keys</a>
+    </>
   );
 }
 
@@ -91,7 +142,7 @@ const liveText = (live: string, { error, hasBegun }: ReturnType<typeof useTail>)
 function Status({ search, count }: { readonly search: Search; readonly count: number }) {
   const { searchedOffsets, remainingOffsets, isRunning, cursor, error } = search;
   const total = searchedOffsets + remainingOffsets;
-  const isSearch = param("q") !== "";
+  const isSearch = ["q", "filter", "key"].some((name) => param(name) !== "");
   const all = search.unavailable.length === 0 ? "all " : "";
   const scope = cursor === null ? `${all}${formatCount(total)}` : `${formatCount(searchedOffsets)} of ${formatCount(total)}`;
   const canContinue = !isRunning && cursor !== null && search.records.length < SEARCH_RECORDS_MAX;
@@ -99,7 +150,7 @@ function Status({ search, count }: { readonly search: Search; readonly count: nu
     <>
       <span class="muted" role="status">{plural(count, "record")}{isSearch && cursor !== undefined && ` found in ${scope} offsets`}</span>
       {isRunning && isSearch && <progress aria-label="Progress of the search" max={total || 1} value={searchedOffsets} />}
-      {(canContinue || isRunning && cursor !== undefined) && (
+      {(canContinue || isRunning && (isSearch || cursor !== undefined)) && (
         <Button kind="quiet" onClick={isRunning ? search.cancel : search.more}>
           {isRunning ? "Cancel" : error ? "Try again" : isSearch ? "Continue" : "Load more"}
         </Button>
@@ -130,40 +181,5 @@ function Notes({ title, notes }: { readonly title: string; readonly notes: reado
     <Notice tone="warning">
       <strong>{title}</strong> {notes[0]!.detail} ({partitions.length === 1 ? "partition" : "partitions"} {partitions.join(", ")}).
     </Notice>
-  );
-}
-
-const columns = (): Column<ShownRecord>[] => [
-  {
-    label: `Time (${zoneName()})`,
-    width: 196,
-    isSecondary: true,
-    cell: (record) => <a href={hrefWith({ record: idOf(record) })}>{formatTime(record.timestamp, { withMs: true, withZone: false })}</a>,
-  },
-  { label: "Partition", width: 80, isSecondary: true, isNumeric: true, cell: ({ partition }) => partition },
-  { label: "Offset", width: 110, isSecondary: true, isNumeric: true, cell: ({ offset }) => formatCount(offset) },
-  { label: "Key", width: 150, cell: ({ key }) => key === null ? <i class="muted">null</i> : <Preview payload={key} /> },
-  { label: "Value", cell: ({ value }) => value === null ? <Badge>Tombstone</Badge> : <Preview payload={value} /> },
-  { label: "Size", width: 86, isSecondary: true, isNumeric: true, cell: ({ value }) => formatBytes(value?.sizeBytes) },
-];
-
-const PREVIEW_LENGTH = 300;
-/** Number of characters that stay visible before a match. */
-const CONTEXT_LENGTH = 24;
-
-/** Shows the start of a key or value, or the place that matches the search. */
-function Preview({ payload }: { readonly payload: Payload }) {
-  const text = useMemo(() => payload.decoded?.json ?? readableText(payload), [payload]);
-  if (text === null) return <span class="mono muted">0x{hexOf({ ...payload, data: base64Of(payload).slice(0, PREVIEW_LENGTH) })}</span>;
-  const term = param("mode") === "" ? param("q").trim() : "";
-  const at = term === "" ? -1 : text.indexOf(term);
-  if (at < 0) return <bdi class="mono">{text.slice(0, PREVIEW_LENGTH)}</bdi>;
-  const before = at > CONTEXT_LENGTH ? `…${text.slice(at - CONTEXT_LENGTH, at)}` : text.slice(0, at);
-  return (
-    <bdi class="mono">
-      {before}
-      <mark>{term}</mark>
-      {text.slice(at + term.length, at + term.length + PREVIEW_LENGTH)}
-    </bdi>
   );
 }

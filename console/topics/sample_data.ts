@@ -35,21 +35,33 @@ const itemsOf = (n: number) =>
   });
 const totalOf = (n: number): number => itemsOf(n).reduce((sum, { quantity, priceCents }) => sum + quantity * priceCents, 0);
 
+const STATUSES = ["created", "paid", "shipped"];
+/** Number of new orders between two events of one order. */
+const ORDERS_BETWEEN = 4;
+const orderOf = (n: number): number => Math.floor(n / STATUSES.length) + (STATUSES.length - n % STATUSES.length) * ORDERS_BETWEEN;
+
+function orderEvent(n: number): string {
+  const [order, status] = [orderOf(n), STATUSES[n % STATUSES.length]];
+  const name = pick(CUSTOMERS, order);
+  return JSON.stringify({
+    type: "shop.order.changed",
+    id: orderId(order),
+    status,
+    total: totalOf(order) / 100,
+    customer: { name, city: CITIES[CUSTOMERS.indexOf(name) % CITIES.length] },
+    items: itemsOf(order),
+    ...status === "shipped" && { carrier: pick(["post", "courier"], order) },
+  });
+}
+
 /** The sample topics. `valueOf` returns the JSON text of record number `n`. */
 export const SAMPLE_TOPICS = [
   {
     name: "orders",
     partitions: 6,
     count: 1_000,
-    keyOf: orderId,
-    valueOf: (n: number) =>
-      JSON.stringify({
-        id: orderId(n),
-        customer: pick(CUSTOMERS, n),
-        city: pick(CITIES, n * 5),
-        totalCents: totalOf(n),
-        items: itemsOf(n),
-      }),
+    keyOf: (n: number) => orderId(orderOf(n)),
+    valueOf: orderEvent,
   },
   {
     name: "payments",

@@ -29,7 +29,13 @@ export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
 /** A problem response (RFC 9457). The status is 0 if the node did not respond. */
 export class ApiError extends Error {
-  constructor(readonly status: number, detail: string, readonly kafkaError?: string, readonly type?: string) {
+  constructor(
+    readonly status: number,
+    detail: string,
+    readonly kafkaError?: string,
+    readonly type?: string,
+    readonly errors?: Responses.ProblemBody["errors"],
+  ) {
     super(detail);
   }
 }
@@ -147,8 +153,8 @@ export async function apiResponse(method: Method, path: ApiPath, { query, body, 
   if (response.ok) return response;
   if (response.status === 401) isLoginRejected.value = true;
   if (!isProblem) throw new ApiError(response.status, `Unexpected status ${response.status}: check the proxy in front of the node`);
-  const { detail, kafkaError, type } = await response.json() as Responses.ProblemBody;
-  throw new ApiError(response.status, detail, kafkaError, type);
+  const { detail, kafkaError, type, errors } = await response.json() as Responses.ProblemBody;
+  throw new ApiError(response.status, detail, kafkaError, type, errors);
 }
 
 function unreachable(method: Method, cause: string): ApiError {

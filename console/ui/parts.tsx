@@ -86,6 +86,8 @@ interface ButtonProps extends Children {
   readonly disabled?: boolean;
   /** Name for screen readers, if the text alone is not enough. */
   readonly label?: string;
+  /** Tooltip. */
+  readonly title?: string;
 }
 
 export function Button({ kind, type = "button", label, ...rest }: ButtonProps) {

@@ -1,4 +1,4 @@
-/** The user's choice of theme and time zone. The browser stores it. */
+/** The user's choices, such as theme and time zone. The browser stores them. */
 import { computed, effect, type Signal, signal } from "@preact/signals";
 
 export const theme = stored("theme", ["system", "light", "dark"]);
@@ -13,11 +13,20 @@ effect(() => void (document.documentElement.dataset.theme = isDark.value ? "dark
 
 /** Returns a preference whose default is the first choice. */
 function stored<const T extends string>(name: string, choices: readonly [T, ...T[]]): Signal<T> {
-  const key = `barnabas.${name}`;
-  const storage = storageOrNull();
-  const preference = signal(choices.find((choice) => choice === storage?.getItem(key)) ?? choices[0]);
-  effect(() => storage?.setItem(key, preference.value));
+  const preference = signal(choices.find((choice) => choice === recall(name)) ?? choices[0]);
+  effect(() => remember(name, preference.value));
   return preference;
+}
+
+/** Returns a stored text, or an empty string. */
+export function recall(name: string): string {
+  return storageOrNull()?.getItem(`barnabas.${name}`) ?? "";
+}
+
+/** Stores a text in the browser. An empty one removes the entry. */
+export function remember(name: string, text: string): void {
+  if (text === "") storageOrNull()?.removeItem(`barnabas.${name}`);
+  else storageOrNull()?.setItem(`barnabas.${name}`, text);
 }
 
 function storageOrNull(): Storage | null {

@@ -23,6 +23,8 @@ type SortKey = string | number | bigint | null | undefined;
 
 export interface Column<Row> {
   readonly label: string;
+  /** Tells columns apart whose labels may be equal. */
+  readonly id?: string;
   readonly cell: (row: Row) => ComponentChildren;
   /** Makes the column sortable. */
   readonly sortBy?: (row: Row) => SortKey;
@@ -58,6 +60,8 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
   const ref = useRef<HTMLDivElement>(null);
   const measure = () => setStep(Math.floor((ref.current?.scrollTop ?? 0) / ROW_PX / ROWS_STEP));
   useLayoutEffect(measure, [rows.length]);
+  const selected = isSelected ? sorted.findIndex(isSelected) : -1;
+  useLayoutEffect(() => void (selected >= 0 && scrollToRow(ref.current!, selected)), [selected >= 0 && keyOf(sorted[selected]!)]);
   if (rows.length === 0) return <>{empty}</>;
   const first = isNarrow.value ? 0 : Math.max(0, Math.min((step - 1) * ROWS_STEP, rows.length - ROWS_RENDERED));
   const visible = sorted.slice(first, isNarrow.value ? narrowCount : first + ROWS_RENDERED);
@@ -69,7 +73,7 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
       <table aria-label={label} aria-rowcount={rows.length + 1} style={isNarrow.value ? {} : { minWidth }}>
         <thead>
           <tr aria-rowindex={1}>
-            {arranged.map((column) => <Heading key={column.label} column={column} order={order} sortParam={sortParam} />)}
+            {arranged.map((column) => <Heading key={column.id ?? column.label} column={column} order={order} sortParam={sortParam} />)}
           </tr>
         </thead>
         <tbody>
@@ -82,7 +86,7 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
               onClick={({ target }) => (target as Element).closest("a, button, input, dialog") ?? onRowClick?.(row)}
             >
               {arranged.map((column) => (
-                <td key={column.label} class={column.isNumeric ? "numeric" : ""} data-label={narrowLabel(column, columns)}>
+                <td key={column.id ?? column.label} class={column.isNumeric ? "numeric" : ""} data-label={narrowLabel(column, columns)}>
                   {column.cell(row)}
                 </td>
               ))}
@@ -102,6 +106,13 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
 function narrowLabel<Row>(column: Column<Row>, [first]: readonly Column<Row>[]): string | undefined {
   const namesRow = column === first && column.width === undefined;
   return namesRow || column.isLabelHidden ? undefined : column.label;
+}
+
+/** Scrolls a table as little as possible, until a row is in the window. */
+function scrollToRow(table: HTMLElement, index: number): void {
+  const heightInWindow = Math.min(table.clientHeight, innerHeight - table.getBoundingClientRect().top);
+  const withRowAtBottom = (index + 2) * ROW_PX - heightInWindow;
+  table.scrollTop = Math.min(index * ROW_PX, Math.max(table.scrollTop, withRowAtBottom));
 }
 
 function Heading<Row>({ column, order, sortParam }: { column: Column<Row>; order: string; sortParam: string }) {

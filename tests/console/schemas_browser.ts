@@ -34,7 +34,9 @@ test("a user produces Avro, edits the record, and follows its link to the change
   await page.getByText("Enter JSON").waitFor();
   await value.fill((await value.inputValue()).replace("first", "second"));
   await submit(page, "Send");
-  await page.getByText(json.replace("first", "second")).click();
+  await page.getByRole("cell", { name: "second", exact: true }).click();
+  await page.getByText("Offset 1 of partition 0").waitFor();
+  await page.getByText('"id": 9007199254740993').waitFor();
 
   await page.getByRole("link", { name: "orders-value" }).click();
   await page.getByLabel("Compare with").selectOption("Version 1");

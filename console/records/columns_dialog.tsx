@@ -10,7 +10,7 @@ import { choose, chosen, type ColumnChoice } from "./view.ts";
 const EXAMPLE_LENGTH = 40;
 
 const DECODERS: Readonly<Record<Responses.RecordDecoder | "", string>> = {
-  "": "Text, JSON or schema",
+  "": "Automatic",
   int16: "Java Short",
   int32: "Java Integer",
   int64: "Java Long",

@@ -67,7 +67,7 @@ export function Filters({ partitionCount, isLive, sample }: FiltersProps) {
         <Button kind="quiet" onClick={toggle}>{isExpanded ? "Fewer filters" : "Time, offset, partition…"}</Button>
       </div>
       {isExpanded && (
-        <div class="toolbar">
+        <div class="toolbar more-filters">
           <Select label="Search for" options={MODES} {...bind("mode")} />
           <Select label="Search in" options={PARTS} {...bind("in")} />
           <Select label="Order" options={ORDERS} disabled={isLive} {...bind("order")} />

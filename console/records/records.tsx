@@ -106,8 +106,8 @@ function ListAndPane({ topic, listing: { records, search, live, reload }, column
   const [hasPane, isHistory] = [openId !== "", param("key") !== ""];
   const isOldestFirst = live === "" && param("order") === "oldest";
   const predecessors = useMemo(() => predecessorsOf(!isHistory ? [] : isOldestFirst ? records : records.toReversed()), [records]);
-  // In a history, the changes replace the proposed columns.
-  const fields = isHistory && param("columns") === "" ? [] : fieldColumns(columns, records);
+  // In a history, the changes need most of the space.
+  const fields = isHistory && (hasPane || param("columns") === "") ? [] : fieldColumns(columns, records);
   const content = isHistory ? [changesColumn(predecessors), ...fields.filter(({ id }) => id !== "key")] : fields;
   return (
     <div class={hasPane ? "with-pane" : ""}>

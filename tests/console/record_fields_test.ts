@@ -3,9 +3,11 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { ShownRecord } from "../../console/records/bytes.ts";
 import { CHANGES_MAX, changesBetween, predecessorsOf } from "../../console/records/fields/changes.ts";
-import { fieldAt } from "../../console/records/fields/field.ts";
-import { parsePaths, pathText } from "../../console/records/fields/path.ts";
+import { conditionOn, withCondition } from "../../console/records/fields/condition.ts";
+import { fieldAt, isContainer } from "../../console/records/fields/field.ts";
+import { parsePaths, type Path, pathText } from "../../console/records/fields/path.ts";
 import { proposeColumns } from "../../console/records/fields/survey.ts";
+import { compileFilter } from "../../lib/protocol/mod.ts";
 
 function payload(text: string, length = Infinity) {
   const bytes = Buffer.from(text);
@@ -97,4 +99,38 @@ test("changesBetween() finds changed, added and removed fields, also in repeated
 test("predecessorsOf() passes over aborted records", () => {
   const [first, aborted, last] = [record(1), record(2, { transaction: "aborted" }), record(3)];
   expect([...predecessorsOf([first, aborted, last])]).toEqual([[aborted, first], [last, first]]);
+});
+
+async function matches(filter: string, json: string) {
+  const compiled = await compileFilter({ filter }, { filter: Infinity, regex: Infinity });
+  return compiled.test({ partition: 0, offset: 0, timestamp: 0, key: null, value: Buffer.from(json), headers: [] });
+}
+
+test("conditionOn() writes filters that find the clicked record, or leave it out", async () => {
+  const numbers = "0,-0,1.10,-3,1E+21,1e-7,9007199254740993,-9223372036854775808,18446744073709551615,123456789012345678901234567890";
+  const names = '{"in":1,"if":1,"null":1,"a-b":1,"":1,"0":1,"size":1,"__proto__":1,"constructor":1,"prototype":1,"and":1,"é":1}';
+  const text = JSON.stringify(['"\\/\b\f\n\0\u2028😀', "a and b = c", "42"]);
+  const random = fc.sample(fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 2 }), { maxKeys: 2 }), { seed: 1, numRuns: 10 });
+  const wrong: unknown[] = [];
+  for (const json of [...numbers.split(",").map((n) => `{"n":${n}}`), names, text, '[[{"x":[null,true]}],{}]', JSON.stringify(random)]) {
+    const [shown, paths] = [record(json), [["value"]] as Path[]];
+    for (const path of paths) {
+      const field = fieldAt(shown, path)!;
+      paths.push(...field.children.map(({ name }) => [...path, name]));
+      const operators = isContainer(field) ? [] : field.kind === "number" ? ["==", "!=", ">=", "<="] as const : ["==", "!="] as const;
+      for (const operator of operators) {
+        const filter = conditionOn(path, operator, field);
+        const result = await matches(filter, json).catch(String);
+        if (result !== (operator !== "!=")) wrong.push([filter, result]);
+      }
+    }
+  }
+  expect(wrong).toEqual([]);
+});
+
+test("withCondition() narrows a filter with alternatives or a comment", async () => {
+  for (const filter of ["", "value.a == 1 || value.a == 2", "value.a == 1 ? true : false", 'value.a != "//" // note']) {
+    const narrowed = withCondition(filter, "value.b");
+    expect([await matches(narrowed, '{"a":1,"b":true}'), await matches(narrowed, '{"a":1,"b":false}')]).toEqual([true, false]);
+  }
 });

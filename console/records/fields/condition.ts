@@ -7,22 +7,20 @@ export type Operator = "==" | "!=" | ">=" | "<=";
 /** Returns a condition that compares with the value of a field. In an array, any element may match. */
 export function conditionOn(path: Path, operator: Operator, field: Field): string {
   const index = path.findIndex((step) => typeof step === "number");
-  if (index < 0) return `${pathText(path)} ${operator} ${literalOf(field)}`;
+  if (index < 0) return `${pathText(path)} ${operator} ${jsonOf(field)}`;
   const ofElement = conditionOn(["x", ...path.slice(index + 1)], operator, field);
   return `${pathText(path.slice(0, index))}.${operator === "!=" ? "all" : "exists"}(x, ${ofElement})`;
 }
 
-function literalOf(field: Field): string {
-  if (field.kind !== "number" || !/^-?\d+$/.test(field.text)) return jsonOf(field);
-  const integer = BigInt(field.text);
-  return field.text + (BigInt.asIntN(64, integer) === integer ? "" : BigInt.asUintN(64, integer) === integer ? "u" : ".0");
-}
+const STRING_OR_COMMENT = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\/\/.*/g;
 
 /** Returns a filter that also requires `condition`. */
 export function withCondition(filter: string, condition: string): string {
-  if (filter.trim() === "") return condition;
-  const bindsWeakly = /\|\||\?/.test(filter);
-  return `${bindsWeakly ? `(${filter})` : filter} && ${condition}`;
+  // A comment would hide all that follows it.
+  const code = filter.replace(STRING_OR_COMMENT, (token) => token.startsWith("//") ? "" : token).trim();
+  if (code === "") return condition;
+  const bindsWeakly = /\|\||\?/.test(code);
+  return `${bindsWeakly ? `(${code})` : code} && ${condition}`;
 }
 
 export const FILTER_EXAMPLES = [

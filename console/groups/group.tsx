@@ -25,7 +25,8 @@ import {
 } from "../ui/mod.ts";
 import { GroupActions } from "./actions.tsx";
 import { ownersOf, partitionName, recentRates } from "./lag_cause.ts";
-import { formatAge, LAG_COLUMNS, StateBadge } from "./list.tsx";
+import { formatAge, formatLag, LAG_COLUMNS } from "./list.tsx";
+import { RecordLink, StateBadge, TroubleBadge, TROUBLES } from "./state.tsx";
 import type { Group, LagPoint, Member, Offset } from "./types.ts";
 import { Verdict } from "./verdict.tsx";
 
@@ -48,7 +49,7 @@ export function GroupPage({ groupId }: { readonly groupId: string }) {
     <Page
       title={groupId}
       parent={{ label: "Groups", href: href(["groups"]) }}
-      status={loaded.data && <StateBadge state={loaded.data.state} />}
+      status={loaded.data && <State group={loaded.data} />}
       actions={loaded.data && <GroupActions group={loaded.data} />}
     >
       <Await loaded={loaded}>
@@ -72,11 +73,16 @@ export function GroupPage({ groupId }: { readonly groupId: string }) {
   );
 }
 
-/** Returns the lag of several partitions together. A value is null if it is unknown in any of them. */
+/** Returns the lag of several partitions together. A value is null without partitions, or if it is unknown in any of them. */
 const lagOf = (rows: readonly Offset[]) => ({
-  lag: rows.some(({ lag }) => lag === null) ? null : rows.reduce((sum, { lag }) => sum + lag!, 0),
-  lagMs: rows.some(({ lagMs }) => lagMs === null) ? null : rows.reduce((most, { lagMs }) => Math.max(most, lagMs!), 0),
+  lag: rows.length === 0 || rows.some(({ lag }) => lag === null) ? null : rows.reduce((sum, { lag }) => sum + lag!, 0),
+  lagMs: rows.length === 0 || rows.some(({ lagMs }) => lagMs === null) ? null : rows.reduce((most, { lagMs }) => Math.max(most, lagMs!), 0),
 });
+
+function State({ group: { state, offsets } }: { readonly group: Group }) {
+  const trouble = TROUBLES.find((kind) => offsets.some((row) => row.trouble === kind));
+  return <StateBadge state={state} trouble={trouble} lagMs={lagOf(offsets).lagMs} />;
+}
 
 const perSecond = (rate: number | undefined) => rate === undefined ? "–" : `${formatCompact(rate)}/s`;
 
@@ -85,7 +91,7 @@ function Figures({ group: { offsets, members, points, coordinator } }: { readonl
   const rates = recentRates(points);
   return (
     <Stats>
-      <Stat label="Lag" hint="unread records">{formatCount(lag)}</Stat>
+      <Stat label="Lag" hint="unread records">{formatLag(lag)}</Stat>
       <Stat label="Time behind" hint="age of the oldest unread record">{formatAge(lagMs)}</Stat>
       <Stat label="Consumed" hint={rates ? `producers write ${perSecond(rates.produced)}` : "not measured yet"}>
         {perSecond(rates?.consumed)}
@@ -136,7 +142,7 @@ function Partitions({ group: { offsets, members } }: { readonly group: Group }) 
     },
     { label: "Partition", cell: ({ partition }) => partition, sortBy: ({ partition }) => partition, isNumeric: true, width: 90 },
     { label: "Member", cell: (row) => <Name>{ownerOf(row) ?? "–"}</Name>, sortBy: ownerOf, width: 150, isSecondary: true },
-    { label: "Committed", cell: (row) => <Committed row={row} />, isNumeric: true, width: 150, isSecondary: true },
+    { label: "Committed", cell: (row) => <Committed row={row} />, isNumeric: true, width: 190, isSecondary: true },
     {
       label: "End",
       cell: ({ endOffset }) => formatCount(endOffset),
@@ -151,12 +157,15 @@ function Partitions({ group: { offsets, members } }: { readonly group: Group }) 
   return <Table label="Partitions" rows={offsets} columns={columns} keyOf={partitionName} empty={empty} />;
 }
 
-function Committed({ row: { committedOffset, committedAtMs, startOffset } }: { readonly row: Offset }) {
+function Committed({ row }: { readonly row: Offset }) {
+  const { committedOffset, committedAtMs, startOffset, unreadOffset, trouble } = row;
+  const text = formatCount(committedOffset);
   const isDeleted = startOffset !== null && Number(committedOffset) < startOffset;
   const deleted = isDeleted ? `. The records before offset ${startOffset} were deleted before the group read them` : "";
   return (
     <span title={`Committed at ${formatTime(committedAtMs)}${deleted}`}>
-      {isDeleted && <Badge tone="warning">Deleted</Badge>} {formatCount(committedOffset)}
+      {isDeleted ? <Badge tone="warning">Deleted</Badge> : trouble && <TroubleBadge trouble={trouble} />}{" "}
+      {unreadOffset === null ? text : <RecordLink {...row} offset={unreadOffset}>{text}</RecordLink>}
     </span>
   );
 }
@@ -187,6 +196,7 @@ function Members({ group: { members, offsets, protocol } }: { readonly group: Gr
     {
       label: `Partitions${protocol && ` (${protocol.slice(0, 20)})`}`,
       cell: (member) => <Name>{assignmentText(member)}</Name>,
+      width: 280,
       isSecondary: true,
     },
     ...LAG_COLUMNS,

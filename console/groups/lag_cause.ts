@@ -2,7 +2,7 @@
 import type { Group, LagPoint, Member, Offset } from "./types.ts";
 
 /** Smallest age of an unread record that counts as late. Consumers commit every 5 seconds by default. */
-const LATE_MS = 15_000;
+export const LATE_MS = 15_000;
 /** Number of samples that are averaged for the rates. */
 const RATE_POINTS = 6;
 
@@ -13,7 +13,7 @@ export interface Rates {
 
 export type LagCause =
   | { readonly kind: "no-offsets" | "caught-up" | "keeping-up" | "no-members" | "rebalancing" | "not-measured" }
-  | { readonly kind: "no-leader" | "open-transaction" | "unassigned" | "few-partitions"; readonly partitions: readonly Offset[] }
+  | { readonly kind: "no-leader" | "open-transaction" | "stuck" | "unassigned" | "few-partitions"; readonly partitions: readonly Offset[] }
   | { readonly kind: "no-progress" | "too-slow" | "catching-up"; readonly rates: Rates };
 
 export const partitionName = ({ topic, partition }: Pick<Offset, "topic" | "partition">): string => `${topic}:${partition}`;
@@ -45,10 +45,12 @@ export function lagCause({ state, members, offsets, points }: Pick<Group, "state
   // Consumers that assign their partitions themselves commit offsets, but are no members.
   if (members.length === 0 && !points.at(-1)?.consumedPerSecond) return { kind: "no-members" };
   if (isRebalancing(state)) return { kind: "rebalancing" };
-  const late = offsets.filter(({ lagMs }) => lagMs === null || lagMs >= LATE_MS);
+  const late = offsets.filter(({ lagMs, trouble }) => trouble !== null || lagMs === null || lagMs >= LATE_MS);
   if (late.length === 0) return { kind: "keeping-up" };
   const blocked = late.filter(({ committedOffset, lastStableOffset }) => Number(committedOffset) === lastStableOffset);
   if (blocked.length > 0) return { kind: "open-transaction", partitions: blocked };
+  const stuck = late.filter(({ trouble }) => trouble === "stuck");
+  if (stuck.length > 0) return { kind: "stuck", partitions: stuck };
   const owners = ownersOf(members);
   if (owners.size > 0 && late.every((row) => !owners.has(partitionName(row)))) return { kind: "unassigned", partitions: late };
   if (late.length * 3 <= offsets.length) return { kind: "few-partitions", partitions: late };

@@ -3,7 +3,6 @@ import { useMemo } from "preact/hooks";
 import {
   apiPages,
   Await,
-  Badge,
   type Column,
   Empty,
   formatCount,
@@ -17,28 +16,35 @@ import {
   type Query,
   type Responses,
   SearchBox,
+  Section,
   Table,
   useData,
 } from "../ui/mod.ts";
-import { isRebalancing } from "./lag_cause.ts";
+import { RecordLink, StateBadge, TROUBLES } from "./state.tsx";
 import type { GroupLag } from "./types.ts";
 
 const PAGE_ROWS = 5_000;
 
-export function StateBadge({ state }: { readonly state: string }) {
-  if (isRebalancing(state)) return <Badge tone="warning">Rebalancing</Badge>;
-  return <Badge tone={state === "Stable" ? "good" : "neutral"}>{state === "Empty" ? "No members" : state}</Badge>;
-}
+export const formatLag = (lag: number | null): string => lag === null ? "Unknown" : formatCount(lag);
 
 /** The columns for the lag in records and in time. */
 export const LAG_COLUMNS: readonly Column<Pick<GroupLag, "lag" | "lagMs">>[] = [
-  { label: "Lag", cell: ({ lag }) => formatCount(lag), sortBy: ({ lag }) => lag, isNumeric: true, width: 110 },
+  { label: "Lag", cell: ({ lag }) => formatLag(lag), sortBy: ({ lag }) => lag, isNumeric: true, width: 110 },
   { label: "Time behind", cell: ({ lagMs }) => formatAge(lagMs), sortBy: ({ lagMs }) => lagMs, isNumeric: true, width: 120 },
 ];
 
 export const formatAge = (ms: number | null): string => ms === 0 ? "0 s" : formatDuration(ms);
 
 const linkTo = ({ groupId, type }: GroupLag) => href([type === "share" ? "queues" : "groups", groupId]);
+
+const rankOf = ({ trouble }: GroupLag): number => trouble ? TROUBLES.indexOf(trouble.kind) : TROUBLES.length;
+
+const TopicNames = ({ topics }: Pick<GroupLag, "topics">) => (
+  <span class="with-suffix">
+    <Name>{topics[0] ?? "–"}</Name>
+    {topics.length > 1 && <span class="muted" title={topics.slice(1).join("\n")}>+{topics.length - 1}</span>}
+  </span>
+);
 
 const COLUMNS: readonly Column<GroupLag>[] = [
   {
@@ -50,23 +56,48 @@ const COLUMNS: readonly Column<GroupLag>[] = [
     ),
     sortBy: ({ groupId }) => groupId,
   },
-  { label: "Topics", cell: ({ topics }) => <Name>{topics.join(", ")}</Name>, sortBy: ({ topics }) => topics[0], isSecondary: true },
-  { label: "State", cell: ({ state }) => <StateBadge state={state} />, sortBy: ({ state }) => state, width: 130, isSecondary: true },
-  { label: "Protocol", cell: ({ type }) => <span class="muted">{type}</span>, sortBy: ({ type }) => type, width: 100, isSecondary: true },
+  { label: "Topics", cell: ({ topics }) => <TopicNames topics={topics} />, sortBy: ({ topics }) => topics[0], isSecondary: true },
+  {
+    label: "State",
+    cell: ({ state, trouble, lagMs }) => (
+      <>
+        <StateBadge state={state} trouble={trouble?.kind} lagMs={lagMs} />{" "}
+        {trouble?.kind === "stuck" && <RecordLink {...trouble}>on a record</RecordLink>}
+      </>
+    ),
+    sortBy: (group) => `${rankOf(group)} ${group.state}`,
+    width: 160,
+  },
+  { label: "Protocol", cell: ({ type }) => <span class="muted">{type}</span>, sortBy: ({ type }) => type, width: 90, isSecondary: true },
   {
     label: "Members",
     cell: (group) => formatCount(group.memberCount),
     sortBy: (group) => group.memberCount,
     isNumeric: true,
-    width: 100,
+    width: 95,
     isSecondary: true,
   },
   ...LAG_COLUMNS,
 ];
 
+const TABLE = { columns: COLUMNS, keyOf: ({ groupId }: GroupLag) => groupId, onRowClick: (group: GroupLag) => navigate(linkTo(group)) };
+
+/** Returns the groups with those in trouble first. */
 export async function loadGroups(query: Query, signal: AbortSignal) {
   const pages = await apiPages<Responses.GroupLagPage>(["group-lags"], { query: { ...query, limit: PAGE_ROWS }, signal });
-  return { groups: pages.flatMap(({ groups }) => groups), isComplete: pages.every(({ complete }) => complete) };
+  const groups = pages.flatMap(({ groups }) => groups).sort((a, b) => rankOf(a) - rankOf(b));
+  return { groups, isComplete: pages.every(({ complete }) => complete) };
+}
+
+export function TroubledGroups() {
+  const loaded = useData((signal) => loadGroups({ troubled: true }, signal), []);
+  return (
+    <Section title="Groups in trouble">
+      <Await loaded={loaded}>
+        {({ groups }) => <Table label="Groups in trouble" rows={groups} {...TABLE} empty={<p>All groups have recovered.</p>} />}
+      </Await>
+    </Section>
+  );
 }
 
 /** @param topic shows only the groups of this topic, with their lag in it. */
@@ -101,9 +132,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
           <Table
             label="Groups"
             rows={rows}
-            columns={COLUMNS}
-            keyOf={({ groupId }) => groupId}
-            onRowClick={(group) => navigate(linkTo(group))}
+            {...TABLE}
             empty={groups.length > 0 ? <Empty title="No group matches">Change or clear the search.</Empty> : isComplete && none}
           />
         </>

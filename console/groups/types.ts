@@ -7,6 +7,8 @@ export type Member = Responses.GroupDetail["members"][number];
 
 export type Offset = Responses.GroupOffsets["offsets"][number];
 
+export type Trouble = NonNullable<Offset["trouble"]>;
+
 export type LagPoint = Responses.GroupHistory["points"][number];
 
 /** A group with its offsets and its history. */

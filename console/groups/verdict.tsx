@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { formatCompact, formatDuration, href, Notice, plural, type Tone } from "../ui/mod.ts";
 import { lagCause, ownersOf, partitionName, type Rates } from "./lag_cause.ts";
+import { RecordLink } from "./state.tsx";
 import type { Group, Offset } from "./types.ts";
 
 const NAMES_MAX = 5;
@@ -22,6 +23,27 @@ export const firstOf = (names: readonly string[]): string =>
 const namesOf = (partitions: readonly Offset[]) => firstOf(partitions.map(partitionName));
 const bothRates = ({ consumed, produced }: Rates) =>
   `The group reads ${formatCompact(consumed)} records/s, and producers write ${formatCompact(produced)} records/s.`;
+
+/** Adds links to the oldest unread records, and the names of the consumers that should read them. */
+function withSuspects(advice: string, { members }: Group, partitions: readonly Offset[]) {
+  const owners = ownersOf(members);
+  const oldest = partitions.filter(({ lagMs }) => lagMs).sort((a, b) => b.lagMs! - a.lagMs!).slice(0, NAMES_MAX);
+  return (
+    <>
+      {advice}
+      {oldest.map((row) => {
+        const client = owners.get(partitionName(row))?.clientId.slice(0, 100);
+        return (
+          <p key={partitionName(row)}>
+            See <RecordLink {...row} offset={row.unreadOffset!}>offset {row.unreadOffset} of {partitionName(row)}</RecordLink>
+            {client && ", and the log of "}
+            <bdi>{client}</bdi>.
+          </p>
+        );
+      })}
+    </>
+  );
+}
 
 function explain(group: Group): readonly [Tone, string, ComponentChildren] {
   const cause = lagCause(group);
@@ -52,24 +74,14 @@ function explain(group: Group): readonly [Tone, string, ComponentChildren] {
     }
     case "unassigned":
       return ["warning", `Behind, because no member reads ${namesOf(cause.partitions)}`, UNASSIGNED];
-    case "few-partitions": {
-      const owners = ownersOf(group.members);
-      const clients = [...new Set(cause.partitions.flatMap((row) => owners.get(partitionName(row))?.clientId.slice(0, 100) ?? []))];
-      const advice = (
-        <>
-          {FEW_PARTITIONS} {clients.length > 0 && (
-            <>
-              Check the log of <bdi>{firstOf(clients)}</bdi>.
-            </>
-          )}
-        </>
-      );
-      return ["warning", `Behind only in ${namesOf(cause.partitions)}`, advice];
-    }
+    case "stuck":
+      return ["bad", "Stuck on a record", withSuspects(STUCK, group, cause.partitions)];
+    case "few-partitions":
+      return ["warning", `Behind only in ${namesOf(cause.partitions)}`, withSuspects(FEW_PARTITIONS, group, cause.partitions)];
     case "no-progress":
-      return ["warning", "Behind, because its consumers commit nothing", "They are connected, but stuck or paused. Check their logs."];
+      return ["warning", "Behind, because its consumers commit nothing", withSuspects(NO_PROGRESS, group, group.offsets)];
     case "not-measured":
-      return ["warning", "Behind", "The rates of producers and consumers appear after the next two samples."];
+      return ["warning", "Behind", withSuspects("The rates appear after the next two samples.", group, group.offsets)];
     case "too-slow": {
       const canGrow = group.members.length < group.offsets.length;
       const advice = `${bothRates(cause.rates)} Add ${canGrow ? "consumers" : "partitions and consumers"}, or make the consumers faster.`;
@@ -84,5 +96,7 @@ function explain(group: Group): readonly [Tone, string, ComponentChildren] {
 
 const REBALANCING = "Partitions pause while they move between members. If this lasts, look for consumers that restart or exceed " +
   "max.poll.interval.ms.";
+const STUCK = "A consumer runs, but commits no progress. The cause is usually its oldest unread record, or one soon after it.";
+const NO_PROGRESS = "They are connected, but stuck or paused.";
 const UNASSIGNED = "Subscribe to the topic again, or delete its offsets if the group no longer needs it.";
 const FEW_PARTITIONS = "The other partitions have no backlog. A consumer is stuck on a record, or frequent keys overload it.";

@@ -1,7 +1,10 @@
 /** The findings of `barnabas doctor`, with their advice. */
+import { TroubledGroups } from "../groups/list.tsx";
 import { api, Await, Badge, Notice, plural, type Responses, useData } from "../ui/mod.ts";
 
 type Finding = Responses.Diagnosis["findings"][number];
+
+const isAboutLag = ({ id }: Finding): boolean => id === "groups-stuck" || id === "groups-far-behind";
 
 export function Health() {
   const loaded = useData((signal) => api<Responses.Diagnosis>("GET", ["diagnosis"], { signal }), []);
@@ -23,9 +26,18 @@ export function Health() {
             </Notice>
           )
           : (
-            <section class="findings" aria-label="Problems" aria-live="polite">
-              {findings.map((finding, at) => <Problem key={`${finding.id}/${finding.nodes}/${at}`} finding={finding} isFirst={at === 0} />)}
-            </section>
+            <>
+              <section class="findings" aria-label="Problems" aria-live="polite">
+                {findings.map((finding, at) => (
+                  <Problem
+                    key={`${finding.id}/${finding.nodes}/${at}`}
+                    finding={finding}
+                    isFirst={at === 0}
+                  />
+                ))}
+              </section>
+              {findings.some(isAboutLag) && <TroubledGroups />}
+            </>
           )}
     </Await>
   );

@@ -1,9 +1,9 @@
 /** One queue: its figures, dead letters, partitions and workers. */
 import {
+  ActionMenu,
   api,
   Await,
   type Column,
-  DialogButton,
   Empty,
   Facts,
   formatCount,
@@ -69,11 +69,12 @@ const TABS = { "": "Dead letters", "partitions": "Partitions", "workers": "Worke
 export function QueuePage({ groupId }: { readonly groupId: string }) {
   const loaded = useData((signal) => api<Queue>("GET", ["queues", groupId], { signal }), [groupId]);
   const tab = Object.hasOwn(TABS, param("tab")) ? param("tab") : "";
+  const deletion = (close: () => void) => <DeleteQueue queue={loaded.data!} onClose={close} />;
   const actions = loaded.data && !isReadOnly.value && (
     <>
       <DeadLetterActions queue={loaded.data} />
       {may("delete", "group", groupId) && (
-        <DialogButton kind="danger" dialog={(close) => <DeleteQueue queue={loaded.data!} onClose={close} />}>Delete queue</DialogButton>
+        <ActionMenu items={[{ label: "Delete queue", isOffered: true, isDestructive: true, dialog: deletion }]} />
       )}
     </>
   );

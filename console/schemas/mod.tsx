@@ -17,6 +17,7 @@ import {
   useData,
 } from "../ui/mod.ts";
 import { FORMAT_NAMES, schemaLink, type Subject } from "./model.ts";
+import { RegisterButton } from "./register.tsx";
 import { SubjectPage } from "./subject.tsx";
 
 export function Schemas({ path: [subject] }: { readonly path: readonly string[] }) {
@@ -56,7 +57,7 @@ function SubjectList() {
   const subjects = loaded.data?.subjects;
   const rows = useMemo(() => subjects?.filter(({ subject }) => subject.toLowerCase().includes(search)) ?? [], [subjects, search]);
   return (
-    <Page title="Schemas">
+    <Page title="Schemas" actions={loaded.data?.isOn && <RegisterButton />}>
       <Await loaded={loaded}>
         {({ subjects, isOn }) =>
           subjects.length === 0 ? <NoSubjects isOn={isOn} /> : (

@@ -1,7 +1,6 @@
 /** The page of one subject: a version, or its difference from another version. */
 import { diffLines } from "diff";
 import { useMemo } from "preact/hooks";
-import { prettyJson } from "../records/bytes.ts";
 import {
   api,
   apiPages,
@@ -22,7 +21,8 @@ import {
   setParams,
   useData,
 } from "../ui/mod.ts";
-import { FORMAT_NAMES, schemaLink, type Version } from "./model.ts";
+import { FORMAT_NAMES, schemaLink, textOf, type Version } from "./model.ts";
+import { RegisterButton } from "./register.tsx";
 import "./schemas.css";
 
 /** The time of a comparison grows with the square of this number. */
@@ -35,7 +35,12 @@ export function SubjectPage({ subject }: { readonly subject: string }) {
   }, [subject]);
   const status = loaded.data?.latest.deleted && <Badge tone="warning">Deleted</Badge>;
   return (
-    <Page title={subject} parent={{ label: "Schemas", href: href(["schemas"]) }} status={status}>
+    <Page
+      title={subject}
+      parent={{ label: "Schemas", href: href(["schemas"]) }}
+      status={status}
+      actions={loaded.data && <RegisterButton base={loaded.data} />}
+    >
       <Await loaded={loaded}>
         {({ compatibilityLevel, mode, latest, versions }) => {
           const version = param("version") || String(latest.version);
@@ -64,8 +69,6 @@ export function SubjectPage({ subject }: { readonly subject: string }) {
     </Page>
   );
 }
-
-const textOf = ({ schema }: Version): string => (prettyJson(schema) ?? schema).trimEnd() + "\n";
 
 /** @param numbers the version to show, and optionally the version to compare it with. */
 function VersionView({ subject, numbers }: { readonly subject: string; readonly numbers: readonly string[] }) {

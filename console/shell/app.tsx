@@ -6,11 +6,13 @@ import {
   ApiError,
   Empty,
   Failure,
+  hasMajority,
   href,
   isLoginRejected,
   isReachable,
   Loading,
   loadMe,
+  loadStatus,
   LossDialog,
   type Me,
   Notice,
@@ -22,11 +24,14 @@ import {
 } from "../ui/mod.ts";
 import { Jump } from "./jump.tsx";
 import { Login, NoAccess } from "./login.tsx";
+import { Outage } from "./outage.tsx";
 import { loginState } from "./session.ts";
-import { ANONYMOUS, Sidebar } from "./sidebar.tsx";
+import { ANONYMOUS, Brand, Sidebar } from "./sidebar.tsx";
 
 export function App() {
   const { data: user, error } = useData(loadMe, []);
+  // If this request fails, the one above fails too, and its error is shown.
+  useData(loadStatus, []);
   const [wantsLogin, setWantsLogin] = useState(false);
   const needsLogin = error instanceof ApiError && error.status === 401;
   const isInSession = !needsLogin && user?.hasSession === true;
@@ -45,7 +50,15 @@ export function App() {
     );
   }
   if (needsLogin || wantsLogin || loginState.value !== "idle") return <Login onCancel={needsLogin ? null : closeLogin} />;
-  if (user === undefined) return <main class="centered">{error ? <Failure error={error} /> : <Loading />}</main>;
+  if (user === undefined) {
+    return (
+      <main class="centered">
+        <Brand />
+        {!hasMajority.value && <Outage />}
+        {error ? <Failure error={error} /> : <Loading />}
+      </main>
+    );
+  }
   // The key discards the data of the previous user.
   return <Shell key={user.principal} user={user} onLogin={() => setWantsLogin(true)} />;
 }
@@ -65,13 +78,7 @@ function Shell({ user, onLogin }: { readonly user: Me; readonly onLogin: () => v
     <div class="shell">
       <Sidebar user={user} onSkip={() => main.current!.focus()} onJump={() => setJumping(true)} onLogin={onLogin} />
       <main class="stack" ref={main} tabIndex={-1}>
-        {!isReachable.value && (
-          <div class="banner">
-            <Notice tone="bad">
-              <strong>The node does not respond.</strong> The data below may be outdated. The console reconnects by itself.
-            </Notice>
-          </div>
-        )}
+        <Outage />
         {user.principal === ANONYMOUS && !user.isUnrestricted && (
           <Notice tone="accent">You see only what the ACLs allow without a login. Log in to see more.</Notice>
         )}

@@ -1,6 +1,21 @@
 /** The login form, and the page for a user without permissions. */
-import { useEffect, useState } from "preact/hooks";
-import { api, Button, copy, Facts, type Me, Notice, Page, type Responses, TextArea, TextField, useData, useForm } from "../ui/mod.ts";
+import { useState } from "preact/hooks";
+import {
+  api,
+  Button,
+  copy,
+  Facts,
+  type Me,
+  Notice,
+  Page,
+  type Responses,
+  TextArea,
+  TextField,
+  useData,
+  useForm,
+  useTitle,
+} from "../ui/mod.ts";
+import { Outage } from "./outage.tsx";
 import { logIn, loginState, startSignOn } from "./session.ts";
 import { Brand } from "./sidebar.tsx";
 
@@ -10,7 +25,7 @@ export function Login({ onCancel }: { readonly onCancel: (() => void) | null }) 
   const [usesToken, setUsesToken] = useState(false);
   const state = loginState.value;
   const issuer = useData((signal) => api<Responses.SignOn>("GET", ["sso"], { signal }), []).data?.issuer;
-  useEffect(() => void (document.title = "Log in · Barnabas"), []);
+  useTitle("Log in");
   const submit = (event: Event) => {
     event.preventDefault();
     const basic = btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)));
@@ -19,6 +34,7 @@ export function Login({ onCancel }: { readonly onCancel: (() => void) | null }) 
   };
   return (
     <main class="centered">
+      <Outage />
       <form class="login card stack" onSubmit={submit} aria-busy={state === "busy"}>
         <Brand />
         <h1>Log in</h1>

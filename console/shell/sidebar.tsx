@@ -1,17 +1,18 @@
 /** The navigation, the preferences and the user. */
 import { useState } from "preact/hooks";
 import { AREAS } from "../areas.ts";
-import { api, apiUrl, Badge, Button, href, type Me, Name, refresh, route, Select, theme, toast, zone } from "../ui/mod.ts";
+import { api, apiUrl, Badge, Button, ClusterLabel, href, type Me, Name, refresh, route, Select, theme, toast, zone } from "../ui/mod.ts";
 
 export const ANONYMOUS = "User:ANONYMOUS";
 
 export const Brand = () => (
   <span class="brand">
     <svg viewBox="0 0 16 16" width="20" height="20" aria-hidden="true">
-      <rect width="16" height="16" rx="4" fill="#3e63dd" />
+      <rect width="16" height="16" rx="4" fill="var(--cluster)" />
       <path d="M4 5h6M4 8h8M4 11h5" stroke="#fff" stroke-width="1.6" stroke-linecap="round" />
     </svg>
-    Barnabas
+    <span class="product">Barnabas</span>
+    <ClusterLabel />
   </span>
 );
 

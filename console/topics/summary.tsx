@@ -1,5 +1,6 @@
 /** The line of figures above the tabs of a topic. */
 import { loadGroups } from "../groups/list.tsx";
+import { TroubleBadge, TROUBLES } from "../groups/state.tsx";
 import { describeRetention } from "../settings/units.ts";
 import { api, apiList, Facts, formatBytes, formatCompact, formatCount, href, may, plural, type Responses, useData } from "../ui/mod.ts";
 import { isTiered, type Topic } from "./model.ts";
@@ -53,5 +54,13 @@ function Readers({ name }: { readonly name: string }) {
   if (error || !data) return <Missing error={error} />;
   const { groups, isComplete } = data;
   if (groups.length === 0) return <>{isComplete ? "No group" : "Unknown"}</>;
-  return <a href={href(["topics", name, "groups"])}>{plural(groups.length, "group")}</a>;
+  return (
+    <span class="row">
+      <a href={href(["topics", name, "groups"])}>{plural(groups.length, "group")}</a>
+      {TROUBLES.map((kind) => {
+        const count = groups.filter(({ trouble }) => trouble?.kind === kind).length;
+        return count > 0 && <TroubleBadge key={kind} trouble={kind} count={count} />;
+      })}
+    </span>
+  );
 }

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { LossDeclined } from "./api.ts";
+import { ClusterLabel, clusterName } from "./cluster.tsx";
 import { refresh } from "./data.ts";
 import { TextField } from "./form.tsx";
 import { Button, type Children } from "./parts.tsx";
@@ -34,18 +35,18 @@ export function Dialog({ title, onClose, isWide, children }: DialogProps) {
   );
 }
 
-/** Names the cluster, because the consoles of two clusters look the same. */
+/** Names the cluster, so that a user does not change the wrong one. */
 export const ClusterName = () => (
   <p class="hint">
-    Cluster <b class="mono">{me.value?.clusterId}</b> at <b>{location.host}</b>
+    Cluster {clusterName.value ? <ClusterLabel /> : <b class="mono">{me.value?.clusterId}</b>} at <b>{location.host}</b>
   </p>
 );
 
 interface FormDialogProps extends DialogProps {
   /** Text of the button that submits. */
   readonly action: string;
-  /** Makes the change, and may return the text of a toast. After an exception, the dialog stays open and shows it. */
-  readonly onSubmit: () => Promise<string | void>;
+  /** Makes the change, and may return the text of a toast. The dialog stays open after false, and after an exception, which it shows. */
+  readonly onSubmit: () => Promise<string | false | void>;
   readonly isDestructive?: boolean;
   readonly canSubmit?: boolean;
 }
@@ -59,6 +60,7 @@ export function FormDialog({ action, onSubmit, isDestructive, canSubmit = true, 
     setState("busy");
     try {
       const message = await onSubmit();
+      if (message === false) return setState("idle");
       if (message) toast(message);
       dialog.onClose();
     } catch (error) {

@@ -79,8 +79,10 @@ export function TextArea({ label, hint, onChange, ...rest }: FieldProps<string> 
 export function Select<T extends string>(
   { label, hint, onChange, options, ...rest }: FieldProps<T> & { readonly options: readonly (readonly [T, string])[] },
 ) {
+  // The closed list may cut a long name off.
+  const longName = options.find(([value, text]) => value === rest.value && /\S{30}/.test(text))?.[1];
   return (
-    <Field label={label} hint={hint}>
+    <Field label={label} hint={hint ?? longName}>
       {(control) => (
         <select onChange={(event) => onChange(event.currentTarget.value as T)} {...control} {...rest}>
           {options.map(([value, text]) => <option key={value} value={value}>{text}</option>)}

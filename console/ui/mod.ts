@@ -1,5 +1,6 @@
 /** The parts that all views share. */
 export * from "./api.ts";
+export * from "./cluster.tsx";
 export * from "./copy.ts";
 export * from "./data.ts";
 export * from "./dialog.tsx";

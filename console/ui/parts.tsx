@@ -1,6 +1,6 @@
 /** Small parts of a page: headings, tabs, buttons, badges and figures. */
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
+import { useTitle } from "./cluster.tsx";
 
 export interface Children {
   readonly children?: ComponentChildren;
@@ -17,7 +17,7 @@ interface PageProps extends Children {
 
 /** The root of every view. */
 export function Page({ title, parent, status, actions, children }: PageProps) {
-  useEffect(() => void (document.title = `${title.slice(0, 100)} · Barnabas`), [title]);
+  useTitle(title);
   return (
     <div class="page">
       <div class="page-head">
@@ -45,9 +45,10 @@ export function Section({ title, actions, children }: Children & { readonly titl
   );
 }
 
-const LONG_IDENTIFIER = /^[\w.:-]{24,300}$/;
-/** The names of Kafka Streams differ in a number before their last words: `…003-store-changelog`. */
-const DISTINCT_END = /\d{3}\D{0,24}$|.{10}$/;
+/** A long identifier, also with a few words or partitions around it. */
+const LONG_IDENTIFIER = /^(?=[\w.:,;"@ -]{0,300}$).*[\w.-]{24}/;
+/** The names of Kafka Streams differ in a number of ten digits before their last words: `…003-store-changelog`. */
+const DISTINCT_END = /(?<=\d{7})\d{3}-.{0,26}$|.{10}$/;
 
 /** Shows hostile text. Its direction marks do not affect the text around it. An identifier that does not fit loses its middle. */
 export function Name({ children: text }: { readonly children: string }) {

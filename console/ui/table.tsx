@@ -65,7 +65,7 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
   if (rows.length === 0) return <>{empty}</>;
   const first = isNarrow.value ? 0 : Math.max(0, Math.min((step - 1) * ROWS_STEP, rows.length - ROWS_RENDERED));
   const visible = sorted.slice(first, isNarrow.value ? narrowCount : first + ROWS_RENDERED);
-  const arranged = isNarrow.value ? columns.toSorted((a, b) => Number(a.isSecondary ?? false) - Number(b.isSecondary ?? false)) : columns;
+  const arranged = isNarrow.value ? columns.toSorted((a, b) => narrowRank(a) - narrowRank(b)) : columns;
   const spacer = (count: number) => count > 0 && !isNarrow.value && <tr aria-hidden="true" style={{ height: `${count * ROW_PX}px` }} />;
   const minWidth = `${columns.reduce((sum, { width = FLEXIBLE_COLUMN_PX }) => sum + width, 0)}px`;
   return (
@@ -101,6 +101,9 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
     </div>
   );
 }
+
+/** Orders the columns in a narrow window. Buttons come last. */
+const narrowRank = ({ isLabelHidden, isSecondary }: Column<never>): number => isLabelHidden ? 2 : isSecondary ? 1 : 0;
 
 /** Returns the label before a value in a narrow window. A first column without a width names the row, and needs none. */
 function narrowLabel<Row>(column: Column<Row>, [first]: readonly Column<Row>[]): string | undefined {

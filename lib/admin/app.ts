@@ -5,7 +5,7 @@
 import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
 import { VERSION } from "../version.ts";
-import { consoleHandler } from "./console.ts";
+import { clusterStatus, consoleHandler } from "./console.ts";
 import { checkPermission, Denied } from "./denial.ts";
 import type { FactCollector } from "./diagnosis/fact_collector.ts";
 import type { App } from "./forwarding.ts";
@@ -33,6 +33,7 @@ export function adminApp(needs: AdminContext): Hono {
   app.use(browserGuard(needs.site, controller));
   const serveConsole = consoleHandler();
   app.get("/", ({ req }) => serveConsole(req.raw));
+  app.get("/status", ({ json }) => json(clusterStatus(needs), 200, { "cache-control": "no-store" }));
   // The routes above need no credentials: probes have none, and the console has its own login form.
   const identifyCaller = identify(needs.services);
   app.use(withoutLoginDialog, (context, next) => isSignOn(context.req) ? next() : identifyCaller(context, next));

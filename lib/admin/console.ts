@@ -1,5 +1,13 @@
 /** Serves the web console. It is one static page without data, so it needs no login (docs/decisions/52_console.md). */
+import type { AdminContext } from "./context.ts";
 import type { ConsolePage } from "../io/real/console_page.ts";
+
+/** Returns the facts that every page shows, also before the login. `/readyz` reveals a lost majority too. */
+export const clusterStatus = ({ services: { settings }, readiness }: AdminContext) => ({
+  name: settings.clusterName,
+  color: settings.clusterColor,
+  hasMajority: readiness.reasons().every(({ code }) => code !== "no_metadata_leader"),
+});
 
 /** Returns the handler. It loads the page for the first request. */
 export function consoleHandler(): (request: Request) => Promise<Response> {

@@ -64,6 +64,7 @@ export const HTTP_PROBLEMS = {
     title: "Confirmation required: repeat the request with confirm=true",
     meaning: "The request would lose the data that `detail` names, and has changed nothing",
   },
+  "schema-incompatible": { status: 409, title: "Incompatible schema", meaning: "The schema breaks the compatibility level of its subject" },
   "key-in-use": { status: 409, title: "Idempotency key in use", meaning: "The first request with this key is still in progress" },
   "body-too-large": { status: 413, title: "Body too large", meaning: "The body is larger than 1 MiB" },
   "unsupported-media-type": { status: 415, title: "Unsupported media type", meaning: "Bodies must be application/json in UTF-8" },

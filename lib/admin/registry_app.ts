@@ -1,6 +1,6 @@
 /** Serves Confluent's REST API of the schema registry. Each node answers reads, and forwards changes to the leader of `_schemas`. */
 import { type Context, Hono } from "hono";
-import { ANONYMOUS, auditChange, isUnexpected } from "../broker/mod.ts";
+import { ANONYMOUS, auditChange, type Call, isUnexpected } from "../broker/mod.ts";
 import { InvariantBroken, stopIfBroken } from "../io/mod.ts";
 import { InvalidSchema } from "../formats/mod.ts";
 import type { RegistryServices } from "../registry/mod.ts";
@@ -41,6 +41,24 @@ export function forwardedRegistryApp(services: RegistryServices): App {
   return app;
 }
 
+/** Returns a function with which `/v1` posts to a subject of the registry. The body is read already, and counts in that request's budget. */
+export function registryPoster(services: RegistryServices): (path: string, body: object, call: Call) => Promise<Response> {
+  const app = new Hono<{ Bindings: Call & { readonly body: string } }>().onError((error) => responseFor(services, error));
+  for (const route of ROUTES.filter(({ method }) => method === "POST")) {
+    app.post(route.path, ({ req, env: { body, ...call } }) => {
+      const request = new RegistryRequest(services, req, body, call);
+      checkAccess(route, request);
+      return withRetries(route, request, call);
+    });
+  }
+  return async (path, body, { caller, deadline }) =>
+    await app.request(path, { method: "POST" }, { caller, deadline, body: JSON.stringify(body) });
+}
+
+function checkAccess({ access }: Route, request: RegistryRequest): void {
+  if (access !== "everyone" && access !== "in-handler") request.access.check(access, request.subject);
+}
+
 function addRoutes(app: Hono, services: RegistryServices): void {
   for (const route of ROUTES) app.on(route.method, route.path, (context) => serve(services, route, context));
   for (const { path } of ROUTES) app.all(path, ({ req }) => errorResponse(405, `"${req.path}" does not support the method ${req.method}`));
@@ -63,15 +81,18 @@ async function serve(services: RegistryServices, route: Route, { req, env }: Con
   if (isLate) throw new RegistryError("unavailable", "The node is stopping and has not executed this request: send it to another node");
   const call = { caller, deadline: forwardedUntil ?? services.io.deadlines.in("registry.request", REQUEST_MS) };
   const response = await Promise.try(() => {
-    const head = new RegistryRequest(services, req, "", call);
-    if (route.access !== "everyone" && route.access !== "in-handler") head.access.check(route.access, head.subject);
+    checkAccess(route, new RegistryRequest(services, req, "", call));
     return withBody(services, req.raw, call, (body) => withRetries(route, new RegistryRequest(services, req, textOf(body), call), env));
   }).catch((error) => responseFor(services, error));
   if (response.status !== 403 || caller.principal !== ANONYMOUS || forwardedUntil !== undefined) return response;
   return loginRequired(`This request needs a login: ${HOW_TO_LOG_IN}`);
 }
 
-async function withRetries(route: Route, request: RegistryRequest, { caller, forwardedUntil, stopping }: RequestEnv): Promise<Response> {
+async function withRetries(
+  route: Route,
+  request: RegistryRequest,
+  { caller, forwardedUntil, stopping }: Pick<RequestEnv, "caller" | "forwardedUntil" | "stopping">,
+): Promise<Response> {
   const { services, http: req, deadline } = request;
   const { clock, timers } = services.io;
   const attempt = () => execute(route, request, forwardedUntil !== undefined).catch((error) => responseFor(services, error));

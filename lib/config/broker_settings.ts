@@ -191,6 +191,32 @@ const identity = [
     flag: "faults",
   }),
   flag("admin.read.only", false, "Whether the HTTP API and the console refuse all changes. Kafka clients are not affected", own),
+  text("cluster.name", "", "Name that the console shows on every page, also before the login. Set the same on all nodes", {
+    ...live,
+    ...own,
+    form: { accepted: "one line of up to 40 characters", matches: /^\P{Cc}{0,40}$/u },
+  }),
+  text("cluster.color", "blue", "Colour with which the console marks this cluster", {
+    ...live,
+    ...own,
+    oneOf: ["blue", "green", "orange", "red", "purple", "gray"],
+  }),
+  positive(
+    "lag.stuck.ms",
+    120_000,
+    "Time without progress in a partition with unread records, after which the console and `doctor` report a running consumer as stuck",
+    { ...live, ...own },
+  ),
+  positive("lag.behind.ms", 900_000, "Age of an unread record from which the console and `doctor` report its group as far behind", {
+    ...live,
+    ...own,
+  }),
+  list(
+    "lag.ignored.groups",
+    [],
+    "Groups that are never reported as stuck or far behind, such as nightly jobs. A final `*` matches any end",
+    { ...live, ...own },
+  ),
   flag("schema.registry.enable", false, "Whether this node serves the schema registry", { ...own, flag: "schema-registry" }),
   text("schema.registry.listener", "127.0.0.1:8081", "Address of the schema registry. It has the TLS and logins of the HTTP admin API", {
     ...own,

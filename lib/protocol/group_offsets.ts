@@ -5,9 +5,9 @@ import { addInt64, type Int64, toNumberOrInfinity } from "./int64.ts";
 export const lagOf = (committed: Int64, end: number | null): number | null =>
   end === null ? null : Math.max(0, end - toNumberOrInfinity(committed));
 
-/** Returns the sum of the lags, or null if any lag is unknown. */
+/** Returns the sum of the lags, or null if there is none or if any lag is unknown. */
 export const totalLag = (rows: readonly { readonly lag: number | null }[]): number | null =>
-  rows.reduce<number | null>((sum, { lag }) => sum === null || lag === null ? null : sum + lag, 0);
+  rows.length === 0 ? null : rows.reduce<number | null>((sum, { lag }) => sum === null || lag === null ? null : sum + lag, 0);
 
 export type ResetTarget =
   | { readonly kind: "earliest" | "latest" }

@@ -43,7 +43,7 @@ describe("the HTTP server", () => {
       type: "/v1/docs#problem-not-found",
       title: "Not found",
       status: 404,
-      detail: 'There is no "/topics": there are /livez, /metrics, /readyz, /v1/docs, /version',
+      detail: 'There is no "/topics": there are /livez, /metrics, /readyz, /status, /v1/docs, /version',
     });
   });
 

@@ -6,6 +6,8 @@ import type { Answered, BrokerFacts, BucketFacts, ClusterFacts, MetadataFacts, Q
 import { RESTORING } from "../../lib/admin/diagnosis/facts.ts";
 import { FINDING_IDS } from "../../lib/admin/diagnosis/finding.ts";
 import { findingsOf } from "../../lib/admin/diagnosis/findings.ts";
+import { groupFindings } from "../../lib/admin/diagnosis/groups.ts";
+import { TROUBLES } from "../../lib/admin/lag/trouble.ts";
 import { settingFacts } from "../../lib/admin/diagnosis/setting_facts.ts";
 import type { Unready } from "../../lib/broker/mod.ts";
 import { COMMANDS } from "../../lib/cli/commands.ts";
@@ -273,6 +275,7 @@ test("every kind of finding has a case here, and suggests only valid command lin
   const findings = [
     ...CASES.flatMap(([, facts]) => findingsOf(facts)),
     ...ADDRESS_CASES.flatMap(([, addresses]) => addressReport(1, addresses, null).findings),
+    ...groupFindings(new Map(TROUBLES.map((kind) => [`a ${kind}`, { kind, topic: "tea", partition: 0, offset: 7 }]))),
   ];
   // Only the command line reports that there is no answer.
   expect(new Set(["no-answer", ...findings.map(({ id }) => id)])).toEqual(new Set(FINDING_IDS));

@@ -106,8 +106,8 @@ test("recordTimes.ages() lets other work run between batches that are in memory"
   const ranges = [{ topic: "tea", partition: 0, from: 2, end: 3 }];
   let hasTurnEnded = false;
   services.io.timers.soon(() => hasTurnEnded = true);
-  const [age] = await new RecordTimes(services).ages(ranges, 1, services.io.deadlines.in("test", 30_000));
-  expect([Math.floor(age! / HOUR_MS), hasTurnEnded]).toEqual([1, true]);
+  const [first] = await new RecordTimes(services).ages(ranges, 1, services.io.deadlines.in("test", 30_000));
+  expect([Math.floor(first!.ageMs! / HOUR_MS), hasTurnEnded]).toEqual([1, true]);
 });
 
 test("the list of lags has pages and a filter by topic", async () => {
@@ -151,7 +151,10 @@ test.each(["classic", "consumer"] as const)("a group of the protocol %s is liste
   await using consumer = await Consumer.connect({ bootstrapServers, ...options });
   consumer.subscribe(["tea"]);
   while ((await consumer.poll(1_000)).length === 0);
-  expect((await get("/group-lags?topic=tea")).groups).toContainEqual(expect.objectContaining({ type: groupProtocol, memberCount: 1 }));
+  expect((await get("/group-lags?topic=tea")).groups).toContainEqual(
+    expect.objectContaining({ type: groupProtocol, memberCount: 1, lag: null, lagMs: null }),
+  );
+  expect((await get(`/groups/${options.groupId}`)).totalLag).toBeNull();
 });
 
 test("only a transaction that no coordinator knows is listed as hanging and aborted", async () => {

@@ -222,14 +222,16 @@ describe("barnabas group", () => {
     const group = { groupId: "g", state: "Stable", protocolType: "consumer", protocol: "range", coordinator: 1, members: [member] };
     const admin = { describeGroups: async () => new Map([["g", ok(group)]]), listGroupOffsets, listOffsets };
     const [json] = JSON.parse((await runWith({ admin }, "group", "describe", "g", "--json")).out);
-    expect(json.lag).toBe(20);
+    expect(json.lag).toBe(10);
     expect(json.offsets).toEqual([
       { topic: "orders", partition: 0, committed: 12, end: 20, lag: 8, memberId: "m-1" },
       { topic: "orders", partition: 1, committed: 18, end: 20, lag: 2, memberId: null },
-      { topic: "other", partition: 0, committed: null, end: 20, lag: 10, memberId: "m-1" },
+      { topic: "other", partition: 0, committed: null, end: 20, lag: null, memberId: "m-1" },
     ]);
     const { out } = await runWith({ admin }, "group", "describe", "g");
     expect(out).toContain("orders          0         12   20    8  app@127.0.0.1\n");
+    const withoutCommits = await runWith({ admin: { ...admin, listGroupOffsets: async () => [] } }, "group", "describe", "g");
+    expect(withoutCommits.out).toContain("unknown: the group has committed no offset");
   });
 
   test("reset-offsets shows the plan, and applies it only with --execute", async () => {

@@ -1,11 +1,10 @@
 /** Groups, transactions, and the overview while a node fails. */
 import { expect, test } from "bun:test";
-import type { Page } from "playwright-core";
 import { Admin, Consumer, Producer } from "../../mod.ts";
 import { ask } from "../admin/ask_node.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { loseTransactions } from "../support/lose_transactions.ts";
-import { checkView, choose, click, consoleUrl, open, openConsole, PHONE, sharedCluster, submit, submitLoss } from "./support.ts";
+import { checkView, choose, click, consoleUrl, open, openConsole, openEager, PHONE, sharedCluster, submit, submitLoss } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -31,14 +30,6 @@ async function fill(cluster: TestCluster, topic: string, groupId: string): Promi
   });
 }
 
-/** Opens a page that refreshes its data every half second instead of every five. */
-async function openEager(url: string): Promise<Page> {
-  const page = await openConsole("about:blank");
-  await page.addInitScript("{ const real = setTimeout; setTimeout = (run, ms, ...rest) => real(run, ms === 5000 ? 500 : ms, ...rest); }");
-  await page.goto(url);
-  return page;
-}
-
 test("a user finds out why a group is behind, replays a day, and deletes the group", async () => {
   const cluster = await sharedCluster();
   const groupId = "<b>a/../%41 ?#</b>";
@@ -46,11 +37,11 @@ test("a user finds out why a group is behind, replays a day, and deletes the gro
   await fill(cluster, "invoices", groupId);
   for (const _ of [1, 2]) for (const id of cluster.ids) await cluster.node(id).history.sample();
   await using page = await openEager(`${consoleUrl(cluster)}#/groups?q=invoices`);
-  await page.getByRole("row", { name: "invoices No members classic 0 1 2 h" }).waitFor();
+  await page.getByRole("row", { name: "invoices Far behind classic 0 1 2 h" }).waitFor();
   await checkView(page, "groups");
   const size = page.viewportSize()!;
   await page.setViewportSize(PHONE);
-  await page.getByRole("row", { name: "Group Lag Time behind Topics" }).waitFor();
+  await page.getByRole("row", { name: "Group State Lag Time behind Topics" }).waitFor();
   await page.setViewportSize(size);
   await open(page, groupId);
   await page.getByText("Behind, because no consumer runs").waitFor();
@@ -122,7 +113,9 @@ test("open and hanging transactions are listed and aborted", async () => {
 });
 
 test("the console shows that a node is killed, stays usable, and shows its recovery", async () => {
-  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "3" } });
+  await using cluster = await TestCluster.start({
+    settings: { "admin.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "3", "lag.ignored.groups": "printing" },
+  });
   await fill(cluster, "invoices", "printing");
   const { coordinator } = await call(cluster, "GET", "/groups/printing");
   const survivor = coordinator % 3 + 1;

@@ -7,7 +7,7 @@ const READ = { lag: 0, lagMs: 0 };
 const offsets = (...rows: Partial<Offset>[]): Offset[] =>
   rows.map((row, partition) => ({
     ...{ topic: "tea", partition, committedOffset: 50, committedAtMs: 0, startOffset: 0, lastStableOffset: 100, endOffset: 100 },
-    ...{ leaderEpoch: 0, metadata: "", ...LATE, ...row },
+    ...{ leaderEpoch: 0, metadata: "", unreadOffset: 50, trouble: null, ...LATE, ...row },
   }));
 const rates = (
   producedPerSecond: number,
@@ -25,6 +25,7 @@ test.each<[string, Partial<Group>]>([
   ["rebalancing", { state: "PreparingRebalance" }],
   ["rebalancing", { state: "Reconciling" }],
   ["open-transaction", { offsets: offsets(LATE, { lastStableOffset: 50 }) }],
+  ["stuck", { offsets: offsets(LATE, { trouble: "stuck" }) }],
   ["unassigned", { offsets: offsets(READ, { topic: "old" }) }],
   ["few-partitions", { offsets: offsets(READ, LATE, READ) }],
   ["no-progress", { points: rates(5, 0) }],

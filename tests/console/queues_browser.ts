@@ -1,7 +1,7 @@
 /** The area for queues. */
 import { expect, test } from "bun:test";
 import { ask } from "../admin/ask_node.ts";
-import { checkView, click, consoleUrl, open, openConsole, sharedCluster, submit, submitLoss } from "./support.ts";
+import { checkView, choose, click, consoleUrl, open, openConsole, sharedCluster, submit, submitLoss } from "./support.ts";
 
 test("a user finds the dead letters of a queue, sends them back, and deletes the queue", async () => {
   const cluster = await sharedCluster();
@@ -23,7 +23,7 @@ test("a user finds the dead letters of a queue, sends them back, and deletes the
   });
   while ((await call("GET", "/queues/mailer")).dead < 2);
 
-  const page = await openConsole(`${consoleUrl(cluster)}#/groups/mailer`);
+  await using page = await openConsole(`${consoleUrl(cluster)}#/groups/mailer`);
   await page.getByText('{"to":"<b>bob</b>"}').waitFor();
   await checkView(page, "queue");
   await page.getByRole("button", { name: "Details" }).first().click();
@@ -37,7 +37,7 @@ test("a user finds the dead letters of a queue, sends them back, and deletes the
   await submit(page, "Send back");
   await page.getByText("No dead letters").waitFor();
   expect(await call("GET", "/queues/mailer")).toMatchObject({ waiting: 3, dead: 0 });
-  await click(page, "Delete queue");
+  await choose(page, "Delete queue");
   await submitLoss(page, "Delete queue", "forgets which records");
   await page.getByText("No queues yet").waitFor();
 });

@@ -56,3 +56,37 @@ test("the console says how to turn the registry on", async () => {
   await page.getByText("barnabas serve --schema-registry").waitFor();
   await checkView(page, "schemas-off");
 });
+
+test("a user registers a schema with a reference, learns why a change is incompatible, and corrects it", async () => {
+  await using started = await startRegistry({ admin: "127.0.0.1:0" });
+  await started.rest("POST /subjects/item/versions", {
+    schemaType: "PROTOBUF",
+    schema: 'syntax = "proto3"; message Item { int64 id = 1; }',
+  });
+  await using page = await openConsole(`http://127.0.0.1:${started.broker.adminAddress!.port}/#/schemas`);
+  const check = async (fields: string, result: string | RegExp) => {
+    await page.getByRole("textbox", { name: "Schema", exact: true }).fill(
+      `syntax = "proto3";\nimport "item.proto";\nmessage Order { Item item = 1; ${fields} }`,
+    );
+    await click(page, "Check compatibility");
+    await page.getByRole("dialog").locator(".notice", { hasText: result }).waitFor();
+  };
+  await click(page, "Register schema");
+  await page.getByLabel("Subject", { exact: true }).fill("orders-value");
+  await page.getByLabel("Format").selectOption("Protobuf");
+  await check("int64 total = 2;", "Invalid schema");
+  await click(page, "Add reference");
+  await page.getByLabel("Name in the schema").fill("item.proto");
+  await page.getByLabel("Referenced subject").fill("item");
+  await check("int64 total = 2;", "The subject is new");
+  await submit(page, "Register");
+
+  await click(page, "New version");
+  await check("int64 total = 2;", "Compatible.");
+  await check("string total = 2;", /BACKWARD.*total/);
+  await checkView(page, "register");
+  await check("int64 total = 2; string note = 3;", "Compatible.");
+  expect(await started.rest("GET /subjects/orders-value/versions")).toEqual([1]);
+  await submit(page, "Register");
+  await page.getByRole("heading", { name: "Protobuf, id 3" }).waitFor();
+});

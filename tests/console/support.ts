@@ -48,6 +48,14 @@ export async function openConsole(url: string, options: BrowserContextOptions = 
   return page;
 }
 
+/** Opens a page that refreshes its data every half second instead of every five. */
+export async function openEager(url: string): Promise<Page> {
+  const page = await openConsole("about:blank");
+  await page.addInitScript("{ const real = setTimeout; setTimeout = (run, ms, ...rest) => real(run, ms === 5000 ? 500 : ms, ...rest); }");
+  await page.goto(url);
+  return page;
+}
+
 /**
  * Checks the current view with axe in both themes, and checks that a phone cuts nothing off. With CONSOLE_SCREENSHOTS=DIRECTORY, also
  * saves pictures of the view there.

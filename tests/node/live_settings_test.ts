@@ -7,6 +7,7 @@ import type { LocalPartition } from "../../lib/replication/partition/partition.t
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import type { NodeStorage } from "../../lib/storage/node_storage.ts";
 import { Broker, type FixtureRecord } from "../../mod.ts";
+import { CONSOLE_BEHAVIOURS } from "../console/live_settings.ts";
 import { QUEUE_BEHAVIOURS } from "../queues/live_settings.ts";
 import { nodeOf } from "../support/node_of.ts";
 import { TestClient } from "./client.ts";
@@ -351,6 +352,7 @@ const BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = {
     await node.set("metrics.group.lag.max", "0");
     expect(await node.metricRows("barnabas_group_lag_records")).toBe(0);
   },
+  ...CONSOLE_BEHAVIOURS,
   ...BUCKET_BEHAVIOURS,
   ...CLUSTER_BEHAVIOURS,
   ...QUEUE_BEHAVIOURS,

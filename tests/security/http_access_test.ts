@@ -75,6 +75,8 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   listProducers: ["GET /v1/topics/tea/partitions/0/producers", [ofTopic("read")]],
   deleteRecords: ["DELETE /v1/topics/tea/partitions/0/records?before=0", [ofTopic("delete")]],
   getTopicThroughput: ["GET /v1/topics/tea/throughput", [ofTopic("describe")]],
+  checkSchema: ["POST /v1/subjects/tea-value/compatibility", [ofTopic("describe")], { schemaType: "AVRO", schema: '"int"' }, 404],
+  registerSchema: ["POST /v1/subjects/tea-value/versions", [ofTopic("write")], { schemaType: "AVRO", schema: '"int"' }, 404],
   getSubject: ["GET /v1/subjects/tea-value", [ofTopic("describe")], undefined, 404],
   getSubjectVersion: ["GET /v1/subjects/tea-key/versions/1", [ofTopic("describe")], undefined, 404],
   getGroup: ["GET /v1/groups/readers", [ofGroup("describe")]],

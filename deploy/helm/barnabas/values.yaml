@@ -51,6 +51,7 @@ storage:
   className: ""
 
 # Broker settings by name, for example "log.retention.hours: 24". Everyone who can read the pods can read them.
+# "cluster.name: production" and "cluster.color: red" mark every page of the console.
 settings: {}
 # More variables for the nodes, in the format of Kubernetes. Use them for settings that come from a Secret.
 extraEnv: []

@@ -40,6 +40,8 @@ export const FINDING_IDS = [
   "transactions-not-loaded",
   "transactions-hanging",
   "transactions-long",
+  "groups-stuck",
+  "groups-far-behind",
   "dead-letters-blocked",
   "queue-full",
   "bucket-fenced",
@@ -75,6 +77,9 @@ export interface Fix {
 }
 
 export const fix = (action: string, command: string | null = null): Fix => ({ action, command });
+
+/** Returns the id for a command line, or a placeholder if a shell would change it. */
+export const wordOf = (groupId: string): string => /^\w[\w.-]*$/.test(groupId) ? groupId : "GROUP";
 
 /** Returns the findings with the most important first. */
 export function ordered(findings: readonly Finding[]): readonly Finding[] {

@@ -2,7 +2,7 @@
 import type { Services } from "../../broker/mod.ts";
 import { localQueueIds } from "../lag/queues.ts";
 import { type QueueFacts, sampleOf } from "./facts.ts";
-import { type Finding, fix, sampleText } from "./finding.ts";
+import { type Finding, fix, sampleText, wordOf } from "./finding.ts";
 
 export function queueFacts(services: Services): QueueFacts {
   const { shares } = services;
@@ -20,9 +20,6 @@ export function queueFacts(services: Services): QueueFacts {
     fullPartitions: sampleOf(full.map(({ groupId, topic, partition }) => ({ groupId, cause: `${topic}:${partition}` }))),
   };
 }
-
-/** Returns the id for a command line, or a placeholder if a shell would change it. */
-const wordOf = (groupId: string): string => /^\w[\w.-]*$/.test(groupId) ? groupId : "GROUP";
 
 export function* queueFindings({ id, queues }: { readonly id: number; readonly queues?: QueueFacts }): Iterable<Finding> {
   if (queues === undefined) return;

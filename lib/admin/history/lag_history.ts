@@ -1,7 +1,9 @@
 /** The lag of the groups that this node coordinates, for the last hour. Source: docs/decisions/54_history.md. */
-import { NODE_CALLER } from "../../broker/mod.ts";
-import { totalLag } from "../../protocol/mod.ts";
+import { NODE_CALLER, type PartitionName } from "../../broker/mod.ts";
+import { toNumberOrInfinity, totalLag } from "../../protocol/mod.ts";
+import { localGroup } from "../lag/members.ts";
 import { type LagSources, offsetsOfGroups, oldestMs, pacer, type Position, positionsOf } from "../lag/positions.ts";
+import { isIgnored, type Progress, progressAfter, type Trouble, troubleOf } from "../lag/trouble.ts";
 import { KEPT_MS, STEP_MS } from "./samples.ts";
 
 export interface LagPoint {
@@ -39,9 +41,13 @@ const SAMPLE_MS = 5_000;
 export const stepsBetweenSamples = (groups: number, offsets: number): number =>
   Math.ceil(Math.max(1, groups / GROUPS_PER_STEP, offsets / OFFSETS_PER_STEP));
 
+const keyOf = ({ topic, partition }: PartitionName): string => `${topic}:${partition}`;
+
 export class LagHistory {
   readonly #sources: LagSources;
   readonly #series = new Map<string, Series>();
+  /** By group and partition. Has only the groups of the latest sample. */
+  #progress = new Map<string, ReadonlyMap<string, Progress>>();
   #stepsToSkip = 0;
 
   constructor(sources: LagSources) {
@@ -58,6 +64,13 @@ export class LagHistory {
     return { topics, points };
   }
 
+  /** Judges current positions of a group, with the help of the samples. Returns one result for each row. */
+  troublesOf(groupId: string, rows: readonly Position[]): readonly (Trouble | null)[] {
+    const { settings } = this.#sources.services;
+    const progress = this.#progressOf(groupId, isIgnored(groupId, settings.lagIgnoredGroups) ? [] : rows);
+    return rows.map(keyOf).map((key) => progress.has(key) ? troubleOf(progress.get(key)!, settings) : null);
+  }
+
   /** Call this once per step. */
   async sample(): Promise<void> {
     if (this.#stepsToSkip-- > 0) return;
@@ -70,17 +83,41 @@ export class LagHistory {
       if (numbers.length === 0) this.#series.delete(groupId);
     }
     const ids = services.groups.listLoaded().map(({ groupId }) => groupId);
-    if (ids.length === 0) return;
+    if (ids.length === 0) return this.#progress.clear();
     const call = { caller: NODE_CALLER, deadline: deadlines.in("history.lag", SAMPLE_MS) };
     const groups = [...await offsetsOfGroups(services, ids, call)].filter(([, offsets]) => offsets.length > 0);
     const steps = stepsBetweenSamples(ids.length, groups.reduce((sum, [, offsets]) => sum + offsets.length, 0));
     this.#stepsToSkip = steps - 1;
-    const positions = await positionsOf(this.#sources, groups.map(([, offsets]) => offsets), READS_MAX, call);
+    // Busy groups must not use up the reads. The age at an offset that stands still is read once, and then stays in the cache.
+    const standsStill = (group: number, row: Position) =>
+      this.#progress.get(groups[group]![0])?.get(keyOf(row))?.latest.offset === row.committed.offset;
+    const positions = await positionsOf(this.#sources, groups.map(([, offsets]) => offsets), READS_MAX, call, standsStill);
     const pace = pacer(services);
+    const progress = new Map<string, ReadonlyMap<string, Progress>>();
     for (const [at, [groupId]] of groups.entries()) {
       this.#add(groupId, positions[at]!, atMs, steps * STEP_MS);
+      progress.set(groupId, this.#progressOf(groupId, positions[at]!));
       await pace(positions[at]!.length);
     }
+    this.#progress = progress;
+  }
+
+  /** Omits partitions without a leader, because no consumer can advance in them. */
+  #progressOf(groupId: string, rows: readonly Position[]): ReadonlyMap<string, Progress> {
+    const { services } = this.#sources;
+    const atMs = services.io.clock.wall();
+    const assignments = localGroup(services, groupId)?.members.flatMap(({ assignment }) => assignment ?? []) ?? [];
+    const assigned = new Set(assignments.flatMap(({ topic, partitions }) => partitions.map((partition) => keyOf({ topic, partition }))));
+    const earlier = this.#progress.get(groupId);
+    const progress = new Map<string, Progress>();
+    for (const row of rows) {
+      const { committed, endOffset, lagMs } = row;
+      if (endOffset === null) continue;
+      const key = keyOf(row);
+      const now = { atMs, offset: toNumberOrInfinity(committed.offset), endOffset, lagMs, isAssigned: assigned.has(key) };
+      progress.set(key, progressAfter(earlier?.get(key), now));
+    }
+    return progress;
   }
 
   #add(groupId: string, rows: readonly Position[], atMs: number, stepMs: number): void {

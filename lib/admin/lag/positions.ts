@@ -18,6 +18,8 @@ export interface Position extends PartitionLag {
   readonly startOffset: number | null;
   /** Age of the oldest unread record. 0 if there is none, and null if it is unknown. */
   readonly lagMs: number | null;
+  /** Offset of that record. Markers and removed records may lie between the committed offset and this one. */
+  readonly unreadOffset: number | null;
 }
 
 export interface LagSources {
@@ -54,12 +56,14 @@ export async function offsetsOfGroups(services: Services, ids: readonly string[]
 /**
  * Returns the positions of each group. The requests to the leaders cover all groups together.
  * @param readsMax number of records that may be read to find their age. The groups with the largest lag come first.
+ * @param isUrgent selects partitions that come before all others. It receives the index of the group.
  */
 export async function positionsOf(
   { services, recordTimes }: LagSources,
   groups: readonly (readonly Committed[])[],
   readsMax: number,
   call: Call,
+  isUrgent: (group: number, row: Position) => boolean = () => false,
 ): Promise<readonly (readonly Position[])[]> {
   const pace = pacer(services);
   const names: PartitionName[] = [];
@@ -82,27 +86,43 @@ export async function positionsOf(
     return (await Promise.all(parts)).flat().map((row) => row.ok ? row.value : null);
   };
   const [starts, ends] = await Promise.all([offsetsAt(EARLIEST), offsetsAt(LATEST)]);
-  const all: (Omit<Position, "lagMs"> & { lagMs: number | null })[][] = [];
+  const all: Position[][] = [];
   for (const offsets of groups) {
     all.push(offsets.map(({ topic, partition, committed }) => {
       const at = indexes.get(topic)![partition]!;
       const lag = lagOf(committed.offset, ends[at]!);
-      return { topic, partition, committed, startOffset: starts[at]!, endOffset: ends[at]!, lag, lagMs: lag === 0 ? 0 : null };
+      const lagMs = lag === 0 ? 0 : null;
+      return { topic, partition, committed, startOffset: starts[at]!, endOffset: ends[at]!, lag, lagMs, unreadOffset: null };
     }));
     await pace(offsets.length);
   }
-  const behind = all.map((rows) => ({ rows, lag: totalLag(rows) ?? 0 })).sort((a, b) => b.lag - a.lag)
-    .flatMap(({ rows }) => rows.filter(({ lag, startOffset }) => lag !== null && lag > 0 && startOffset !== null)).slice(0, AGES_MAX);
+  const behind = inOrderOfReads(all, isUrgent).slice(0, AGES_MAX);
   const ranges = behind.map(({ topic, partition, committed, startOffset, endOffset }) => (
-    { topic, partition, from: Math.max(startOffset!, toNumberOrInfinity(committed.offset)), end: endOffset! }
+    { topic, partition, from: Math.max(startOffset!, toNumberOrInfinity(committed.offset)), end: endOffset!, skipsAborted: true as const }
   ));
-  for (const [at, age] of (await recordTimes.ages(ranges, readsMax, call.deadline)).entries()) behind[at]!.lagMs = age;
+  for (const [at, { ageMs, offset }] of (await recordTimes.ages(ranges, readsMax, call.deadline)).entries()) {
+    Object.assign(behind[at]!, { lagMs: ageMs, unreadOffset: offset });
+  }
   return all;
+}
+
+/** Returns the positions with unread offsets. */
+function inOrderOfReads(groups: readonly (readonly Position[])[], isUrgent: (group: number, row: Position) => boolean): Position[] {
+  const urgent: Position[] = [];
+  const others: Position[] = [];
+  const byLag = groups.map((rows, group) => ({ rows, group, lag: totalLag(rows) ?? 0 })).sort((a, b) => b.lag - a.lag);
+  for (const { rows, group } of byLag) {
+    const behind = rows.filter(({ lag, startOffset }) => lag !== null && lag > 0 && startOffset !== null);
+    for (const row of behind) (isUrgent(group, row) ? urgent : others).push(row);
+  }
+  return [...urgent, ...others];
 }
 
 /** Number of ages that one call looks up. The others are unknown. */
 const AGES_MAX = 50_000;
 
-/** Returns the age of a group's oldest unread record, or null if the age is unknown in any partition. */
+/** Returns the age of a group's oldest unread record, or null without commits or if the age is unknown in any partition. */
 export const oldestMs = (rows: readonly Position[]): number | null =>
-  rows.reduce<number | null>((most, { lagMs }) => most === null || lagMs === null ? null : Math.max(most, lagMs), 0);
+  rows.length === 0
+    ? null
+    : rows.reduce<number | null>((most, { lagMs }) => most === null || lagMs === null ? null : Math.max(most, lagMs), 0);

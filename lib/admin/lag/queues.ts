@@ -70,7 +70,7 @@ export async function addAges({ recordTimes }: LagSources, partitions: readonly 
     const from = backlog!.oldestOffset;
     return { topic, partition, from, end: Math.max(window.endOffset, from + backlog!.waiting + backlog!.inProgress) };
   });
-  for (const [at, age] of (await recordTimes.ages(ranges, readsMax, deadline)).entries()) behind[at]!.oldestMs = age;
+  for (const [at, { ageMs }] of (await recordTimes.ages(ranges, readsMax, deadline)).entries()) behind[at]!.oldestMs = ageMs;
 }
 
 const sumOf = (rows: readonly QueuePartition[], countOf: (backlog: Backlog) => number): number | null =>

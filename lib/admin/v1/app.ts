@@ -43,7 +43,7 @@ import { quotaRoutes } from "./routes/quotas.ts";
 import { quorumRoutes } from "./routes/quorum.ts";
 import { recordRoutes } from "./routes/records.ts";
 import { scanRoute, searchRoutes } from "./routes/search.ts";
-import { subjectRoutes } from "./routes/subjects.ts";
+import { registrationRoutes, subjectRoutes } from "./routes/subjects.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { upgradeRoutes } from "./routes/upgrade.ts";
@@ -107,6 +107,7 @@ export function v1App(context: AdminContext): App {
   recordRoutes(api, context.services);
   searchRoutes(api, context.services);
   subjectRoutes(api, context.services);
+  registrationRoutes(api, context.services);
   groupRoutes(api, context.history);
   groupLagRoutes(api, context.history);
   queueRoutes(api, context.history);

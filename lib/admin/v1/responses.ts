@@ -1,5 +1,6 @@
 /** Types of the HTTP responses, inferred from the schemas of the routes. The command line and the console import them with `import type`. */
 import type { z } from "@hono/zod-openapi";
+import type { clusterStatus } from "../console.ts";
 import type { Reply } from "./operation.ts";
 import type * as bucket from "./bucket_schemas.ts";
 import type * as moveProgress from "./move_progress.ts";
@@ -61,6 +62,7 @@ export type SignOnStart = Json<typeof caller.SignOnStart>;
 export type Permissions = Json<typeof caller.Permissions>;
 export type Broker = Json<typeof cluster.Broker>;
 export type Cluster = Json<typeof cluster.Cluster>;
+export type ClusterStatus = ReturnType<typeof clusterStatus>;
 export type Config = Json<typeof configs.Config>;
 export type ConfigPage = Json<typeof configs.ConfigPage>;
 export type Diagnosis = Json<typeof diagnosis.Diagnosis>;
@@ -100,6 +102,8 @@ export type ProducedRecords = Json<typeof records.ProducedRecords>;
 export type SubjectPage = Json<typeof subjects.SubjectPage>;
 export type Subject = Json<typeof subjects.Subject>;
 export type SubjectVersion = Json<typeof subjects.SubjectVersion>;
+export type SchemaCompatibility = Json<typeof subjects.SchemaCompatibility>;
+export type RegisteredSchema = Json<typeof subjects.RegisteredSchema>;
 export type TopicPage = Json<typeof topics.TopicPage>;
 export type CreatedTopics = Json<typeof topics.CreatedTopics>;
 export type DeletedTopic = Json<typeof topics.DeletedTopic>;

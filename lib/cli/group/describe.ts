@@ -50,7 +50,7 @@ interface OffsetRow {
 
 interface Described extends GroupDescription {
   readonly offsets: readonly OffsetRow[];
-  /** Total lag, or null if the lag of a partition is unknown. */
+  /** Total lag of the partitions with a committed offset. Null if there are none, or if one of their ends is unknown. */
   readonly lag: number | null;
 }
 
@@ -69,12 +69,11 @@ async function withOffsets(out: Output, admin: AdminApi, group: GroupDescription
   const sorted = [...rows.values()].sort(byPartition);
   const ends = await endsOf(out, admin, sorted);
   const offsets = sorted.map(({ memberId, ...row }, at) => {
-    const { start, end } = ends[at]!;
-    // Without a committed offset, all existing records count as lag.
-    const from = row.committed ?? start;
-    return { ...row, end, lag: from === null ? null : lagOf(from, end), memberId };
+    const { end } = ends[at]!;
+    // Without a committed offset, the position depends on the consumer's `auto.offset.reset`.
+    return { ...row, end, lag: row.committed === null ? null : lagOf(row.committed, end), memberId };
   });
-  return { ...group, offsets, lag: totalLag(offsets) };
+  return { ...group, offsets, lag: totalLag(offsets.filter(({ committed }) => committed !== null)) };
 }
 
 async function withShareOffsets(out: Output, admin: AdminApi, group: GroupDescription): Promise<Described> {
@@ -93,6 +92,9 @@ async function withShareOffsets(out: Output, admin: AdminApi, group: GroupDescri
 function text(out: Output, { groupId, state, protocolType, protocol, coordinator, members, offsets, lag }: Described): string {
   const client = new Map(members.map(({ memberId, clientId, clientHost }) => [memberId, `${clientId}@${clientHost.replace(/^\//, "")}`]));
   const isShare = protocolType === "share";
+  const whyUnknown = offsets.every(({ committed }) => committed === null)
+    ? "the group has committed no offset"
+    : 'the end of a partition is not available, see "barnabas cluster info"';
   return [
     out.fields([
       [isShare ? "Share group" : "Group", groupId],
@@ -100,7 +102,7 @@ function text(out: Output, { groupId, state, protocolType, protocol, coordinator
       ["Assignor", protocol],
       ["Coordinator", coordinator],
       ["Members", members.length],
-      ["Lag", lag ?? 'unknown: the end of a partition is not available, see "barnabas cluster info"'],
+      ["Lag", lag ?? `unknown: ${whyUnknown}`],
     ]),
     out.table(
       [{ title: "MEMBER" }, { title: "INSTANCE" }, { title: "CLIENT" }, { title: "PARTITIONS", align: "right" }],

@@ -2,7 +2,7 @@
  * Fuzzes the decoders of embedded data: metadata entries and snapshots, group records, consumer protocol data, and responses with headers.
  * A decoder must return a value that survives encoding and decoding, or throw its documented error.
  */
-import { assignedPartitions } from "../../../lib/admin/v1/groups/committed.ts";
+import { assignedPartitions } from "../../../lib/admin/lag/members.ts";
 import {
   decodeAssignment,
   decodeSubscription,

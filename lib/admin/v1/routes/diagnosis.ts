@@ -1,12 +1,14 @@
 /** Lists what is wrong with the cluster. */
 import { z } from "@hono/zod-openapi";
 import { OUTCOMES } from "../../diagnosis/addresses.ts";
-import { FINDING_IDS, SEVERITIES } from "../../diagnosis/finding.ts";
+import { FINDING_IDS, ordered, SEVERITIES } from "../../diagnosis/finding.ts";
+import { groupFindings } from "../../diagnosis/groups.ts";
 import { diagnoser } from "../../diagnosis/mod.ts";
 import type { AdminContext } from "../../context.ts";
 import { onCluster } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { field, flag, text } from "../params.ts";
+import { troubledGroups } from "./group_lags.ts";
 
 const node = (description: string) => field(z.int().min(0), description, 1);
 
@@ -60,7 +62,7 @@ export const Diagnosis = z.object({
   addresses: field(z.array(Address), "Advertised addresses of the nodes that accept clients, for a check from another place", []),
 }).openapi("Diagnosis");
 
-export function diagnosisRoutes(api: Api, { facts }: Pick<AdminContext, "facts">): void {
+export function diagnosisRoutes(api: Api, { facts, history }: Pick<AdminContext, "facts" | "history">): void {
   const diagnose = diagnoser(facts);
   api.add({
     method: "get",
@@ -74,5 +76,8 @@ export function diagnosisRoutes(api: Api, { facts }: Pick<AdminContext, "facts">
     answer: Diagnosis,
     answers: { 200: "The diagnosis, also if there are problems" },
     skipsMetadataUpdate: true,
-  }, async () => ({ status: 200, body: await diagnose() }));
+  }, async (call) => {
+    const [diagnosis, troubles] = await Promise.all([diagnose(), troubledGroups(history, call)]);
+    return { status: 200, body: { ...diagnosis, findings: ordered([...diagnosis.findings, ...groupFindings(troubles)]) } };
+  });
 }

@@ -3,23 +3,30 @@ import { z } from "@hono/zod-openapi";
 import type { Call, Services } from "../../../broker/mod.ts";
 import { totalLag } from "../../../protocol/mod.ts";
 import type { History } from "../../history/history.ts";
-import { offsetsOfGroups, oldestMs, pacer, positionsOf } from "../../lag/positions.ts";
+import { localGroup } from "../../lag/members.ts";
+import { offsetsOfGroups, oldestMs, pacer, type Position, positionsOf } from "../../lag/positions.ts";
 import { figuresOf, queueStates, queueTopics, unfinishedIn } from "../../lag/queues.ts";
+import { TROUBLES } from "../../lag/trouble.ts";
 import { onGroup, visibleTopic } from "../access.ts";
 import { missingNodes, NodeQuery } from "../every_node.ts";
-import { coveredShards, coversAllShards, localGroup } from "../groups/committed.ts";
+import { coveredShards, coversAllShards } from "../groups/committed.ts";
 import type { Api } from "../operation.ts";
 import { decodeCursor, nextCursor, pageByText, pageQuery } from "../paging.ts";
-import { count, field, flag, groupId, integerParam, topicName } from "../params.ts";
+import { booleanParam, count, field, flag, groupId, integerParam, offset, partitionIndex, topicName } from "../params.ts";
 import { shortWait } from "../short_wait.ts";
-import { Group, lagMs } from "./groups.ts";
+import { Group, lagMs, TROUBLE_TEXT } from "./groups.ts";
 
 const tag = "groups";
 const DEFAULT_LIMIT = 100;
+const LIMIT_MAX = 5_000;
 /** Number of records that a node reads for one list, to find their age. */
 const READS_MAX = 200;
 
-const lag = field(z.int().min(0).nullable(), "Number of unread records; null if the leader of a partition is not available", 42);
+const lag = field(
+  z.int().min(0).nullable(),
+  "Number of unread records; null without commits, or if the leader of a partition is not available",
+  42,
+);
 
 const GroupLag = Group.extend({
   type: field(z.enum(["classic", "consumer", "share"]), "Group protocol: `consumer` is that of KIP-848, and `share` is a queue", "classic"),
@@ -27,6 +34,16 @@ const GroupLag = Group.extend({
   topics: field(z.array(topicName), "Topics with committed offsets or assigned partitions, ordered by name", ["orders"]),
   lag,
   lagMs,
+  trouble: field(
+    z.object({
+      kind: field(z.enum(TROUBLES), TROUBLE_TEXT, "stuck"),
+      topic: topicName,
+      partition: partitionIndex,
+      offset: offset("The oldest unread record of the partition"),
+    }).nullable(),
+    "The partition with the most urgent trouble. Null if there is none, and for a queue",
+    null,
+  ),
 }).openapi("GroupLag");
 
 export const GroupLagPage = z.object({
@@ -57,6 +74,8 @@ export const GroupHistory = z.object({
 
 interface Wanted {
   readonly topic: string | null;
+  /** Whether to list only groups that are stuck or far behind. */
+  readonly troubled: boolean;
   /** Last id of the previous page. */
   readonly after: string;
   readonly limit: number;
@@ -79,14 +98,15 @@ export function groupLagRoutes(api: Api, history: History): void {
     description: "State, number of members, topics and lag of the groups of all nodes that respond.",
     query: {
       topic: topicName.optional().openapi({ description: "Only groups that read this topic, with their lag in it", example: "orders" }),
+      troubled: booleanParam(false, "Only groups that are stuck or far behind"),
       ...pageQuery,
-      limit: integerParam({ min: 1, max: 5_000, default: DEFAULT_LIMIT, example: 50 }, "Maximum number of rows in a page").optional(),
+      limit: integerParam({ min: 1, max: LIMIT_MAX, default: DEFAULT_LIMIT, example: 50 }, "Maximum number of rows in a page").optional(),
     },
     access: "filtered",
     answer: GroupLagPage,
     answers: { 200: "A page of groups, also if nodes are missing" },
-  }, async ({ query: { topic = null, cursor, limit = DEFAULT_LIMIT }, ...call }) => {
-    const wanted = { topic, after: cursor === undefined ? "" : decodeCursor(cursor), limit: limit + 1 };
+  }, async ({ query: { topic = null, troubled = false, cursor, limit = DEFAULT_LIMIT }, ...call }) => {
+    const wanted = { topic, troubled, after: cursor === undefined ? "" : decodeCursor(cursor), limit: limit + 1 };
     const { answers, missingNodes } = await groupLags.ask(history, wanted, call);
     // Two nodes may list a group while its coordinator changes.
     const all = new Map([...answers.values()].flatMap(({ groups }) => groups).map((group) => [group.groupId, group]));
@@ -113,14 +133,29 @@ export function groupLagRoutes(api: Api, history: History): void {
   });
 }
 
+/** Returns the groups of all nodes that are stuck or far behind, and that the caller may describe. */
+export async function troubledGroups(history: History, call: Call) {
+  const { answers } = await groupLags.ask(history, { topic: null, troubled: true, after: "", limit: LIMIT_MAX }, call);
+  const groups = [...answers.values()].flatMap(({ groups }) => groups).sort((a, b) => (b.lagMs ?? 0) - (a.lagMs ?? 0));
+  return new Map(groups.flatMap(({ groupId, trouble }) => trouble ? [[groupId, trouble]] : []));
+}
+
+function worstTrouble({ lags }: History, groupId: string, rows: readonly Position[]) {
+  const troubles = lags.troublesOf(groupId, rows);
+  const kind = TROUBLES.find((kind) => troubles.includes(kind));
+  if (kind === undefined) return null;
+  const oldest = rows.filter((_, at) => troubles[at] === kind).reduce((a, b) => b.lagMs! > a.lagMs! ? b : a);
+  return { kind, topic: oldest.topic, partition: oldest.partition, offset: oldest.unreadOffset! };
+}
+
 /** `covered` has the partitions of the offsets topic of which no group is missing. */
 async function localLags(node: History, wanted: Wanted, call: Call) {
   const { services } = node;
   const covered = coveredShards(services);
-  const { found, hasAll } = await localGroups(services, wanted, call);
+  const { found, hasAll } = await localGroups(services, wanted.troubled ? { ...wanted, limit: Infinity } : wanted, call);
   const lookup = { caller: call.caller, deadline: shortWait(services.io, call.deadline) };
   const positions = await positionsOf(node, found.map(({ offsets }) => offsets), READS_MAX, lookup);
-  const queueIds = found.filter(({ group }) => group.type === "share").map(({ group }) => group.groupId);
+  const queueIds = found.filter(({ group }) => group.type === "share" && !wanted.troubled).map(({ group }) => group.groupId);
   const queues = await queueStates(node, queueIds, READS_MAX, shortWait(services.io, call.deadline));
   const groups = found.map(({ group }, at) => {
     if (group.type !== "share") return { ...group, lag: totalLag(positions[at]!), lagMs: oldestMs(positions[at]!) };
@@ -129,7 +164,14 @@ async function localLags(node: History, wanted: Wanted, call: Call) {
     );
     return { ...group, lag: rows ? unfinishedIn(rows) : null, lagMs: rows ? figuresOf(rows).oldestMs : null };
   });
-  return { groups, covered: hasAll ? covered : [] };
+  const pace = pacer(services);
+  const judged = [];
+  for (const [at, group] of groups.entries()) {
+    const trouble = worstTrouble(node, group.groupId, positions[at]!);
+    if (trouble !== null || !wanted.troubled) judged.push({ ...group, trouble });
+    await pace(positions[at]!.length);
+  }
+  return { groups: judged.slice(0, wanted.limit), covered: hasAll ? covered : [] };
 }
 
 /** Returns the first wanted groups that this node coordinates, with their committed offsets. */

@@ -3,8 +3,10 @@ import { errorName, int64ToJson, ListGroups, totalLag } from "../../../protocol/
 import { z } from "@hono/zod-openapi";
 import { type Call, LATEST, leaderOffsets, type PartitionName, type Services, withLag } from "../../../broker/mod.ts";
 import { checkPermission } from "../../denial.ts";
-import { type LagSources, positionsOf } from "../../lag/positions.ts";
+import type { History } from "../../history/history.ts";
+import { positionsOf } from "../../lag/positions.ts";
 import { unfinishedIn } from "../../lag/queues.ts";
+import { TROUBLES } from "../../lag/trouble.ts";
 import { checkHasOffsets, committedOf, groupNamed, groupOf, isQueue } from "../groups/committed.ts";
 import { applyReset, hasMembers, planReset } from "../groups/reset.ts";
 import { onGroup, visibleTopic } from "../access.ts";
@@ -44,6 +46,8 @@ export const lagMs = field(
   1500,
 );
 
+export const TROUBLE_TEXT = "`stuck`: a member has not advanced for `lag.stuck.ms`. `far-behind`: a record is unread for `lag.behind.ms`";
+
 export const Group = z.object({
   groupId,
   state,
@@ -57,7 +61,7 @@ export const GroupDetail = Group.extend({
   protocol: text("Assignment strategy; empty unless the group is stable", "range"),
   totalLag: field(
     z.int().min(0).nullable(),
-    "Number of unread records in all partitions with a committed offset, or of unfinished records of a queue; null if the leader of one of them is not available",
+    "Number of unread records in all partitions with a committed offset, or of unfinished records of a queue; null without commits, or if the leader of one of them is not available",
     42,
   ),
   members: field(
@@ -89,6 +93,12 @@ export const GroupOffsets = z.object({
       endOffset: field(z.int().min(0).nullable(), "High watermark of the partition; null if its leader is not available", 1084),
       lag: field(z.int().min(0).nullable(), "Number of unread records; null if the end is unknown", 42),
       lagMs,
+      unreadOffset: field(
+        z.int().min(0).nullable(),
+        "Offset of the oldest unread record; null if there is none, or if it is unknown",
+        1042,
+      ),
+      trouble: field(z.enum(TROUBLES).nullable(), `${TROUBLE_TEXT}. Otherwise null`, null),
       startOffset: field(z.int().min(0).nullable(), "First offset of the partition; null if its leader is not available", 0),
       lastStableOffset: field(z.int().min(0).nullable(), "End for `read_committed`; null if the leader is not available", 1084),
     })),
@@ -156,7 +166,7 @@ export const ResetResult = z.object({
 export const DeletedOffsets = z.object({ groupId, topic: topicName, partitions }).openapi("DeletedOffsets");
 const DeletedGroup = z.object({ groupId }).openapi("DeletedGroup");
 
-export function groupRoutes(api: Api, sources: LagSources): void {
+export function groupRoutes(api: Api, sources: History): void {
   const { services } = sources;
   listGroupsRoute(api, services);
   getGroupRoute(api, services);
@@ -268,7 +278,7 @@ function deleteGroupRoute(api: Api, services: Services): void {
   });
 }
 
-function listGroupOffsetsRoute(api: Api, sources: LagSources): void {
+function listGroupOffsetsRoute(api: Api, sources: History): void {
   const { services } = sources;
   api.add({
     method: "get",
@@ -296,7 +306,8 @@ function listGroupOffsetsRoute(api: Api, sources: LagSources): void {
       positionsOf(sources, [rows], rows.length, lookup),
       leaderOffsets(services, rows, LATEST, lookup, true),
     ]);
-    const offsets = positions!.map(({ topic, partition, committed, startOffset, endOffset, lag, lagMs }, at) => ({
+    const troubles = sources.lags.troublesOf(groupId, positions!);
+    const offsets = positions!.map(({ topic, partition, committed, startOffset, endOffset, lag, lagMs, unreadOffset }, at) => ({
       topic,
       partition,
       committedOffset: int64ToJson(committed.offset),
@@ -306,6 +317,8 @@ function listGroupOffsetsRoute(api: Api, sources: LagSources): void {
       endOffset,
       lag,
       lagMs,
+      unreadOffset,
+      trouble: troubles[at]!,
       startOffset,
       lastStableOffset: stable[at]!.ok ? stable[at]!.value : null,
     }));

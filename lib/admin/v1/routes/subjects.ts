@@ -1,5 +1,6 @@
-/** Operations that read the schema registry. Changes use Confluent's API, in `registry/rest`. */
+/** Operations that read the schema registry and add schemas. Additions run the routes of Confluent's API, in `registry/rest`. */
 import { z } from "@hono/zod-openapi";
+import type { Call } from "../../../broker/mod.ts";
 import { SCHEMA_TYPES } from "../../../formats/mod.ts";
 import { type RegistryServices, SubjectAccess, topicOfSubject } from "../../../registry/mod.ts";
 import {
@@ -9,14 +10,18 @@ import {
   REGISTRY_MODES,
   SCHEMA_ID_MAX,
   type SchemaVersion,
+  storedName,
   subjectWith,
   versionOf,
   versionsOf,
 } from "../../../registry/state/mod.ts";
+import { problemOf } from "../../problem.ts";
+import { registryPoster } from "../../registry_app.ts";
 import type { Permission } from "../access.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByNumber, pageByText, pageQuery } from "../paging.ts";
 import { count, field, flag, integerParam, subjectName, text } from "../params.ts";
+import { Refused } from "../status.ts";
 
 const VERSION_FIELDS = {
   version: count("Number of the version", 2),
@@ -53,6 +58,27 @@ export const SubjectVersion = z.object({
     [],
   ),
 }).openapi("SubjectVersion");
+
+const NewSchema = z.strictObject({
+  schemaType: VERSION_FIELDS.schemaType,
+  schema: field(z.string().min(1), "Text of the schema", '"string"'),
+  references: field(
+    z.array(z.strictObject(SubjectVersion.shape.references.element.shape)).max(1_000).default([]),
+    "Schemas that this one uses",
+    [],
+  ),
+}).openapi("NewSchema");
+
+export const SchemaCompatibility = z.object({
+  isCompatible: flag("Whether the schema is valid, and follows the compatibility level"),
+  compatibilityLevel: SUBJECT_FIELDS.compatibilityLevel,
+  isNewSubject: flag("Whether the subject has no version yet", false),
+  problems: field(z.array(z.string()), "Reasons why the schema is invalid or incompatible", []),
+}).openapi("SchemaCompatibility");
+
+export const RegisteredSchema = z.object({ subject: subjectName, version: VERSION_FIELDS.version, id: VERSION_FIELDS.id }).openapi(
+  "RegisteredSchema",
+);
 
 const versionRow = ({ version, id, schemaType, deleted }: SchemaVersion) => ({ version, id, schemaType, deleted });
 
@@ -129,4 +155,62 @@ export function subjectRoutes(api: Api, services: RegistryServices): void {
     }));
     return { status: 200, body: { ...versionRow(found), guid: found.guid, schema: found.schema, references } };
   });
+}
+
+export function registrationRoutes(api: Api, services: RegistryServices): void {
+  const postToRegistry = registryPoster(services);
+  const post = async <T>(path: string, body: object, call: Call): Promise<T> => {
+    if (!services.settings.schemaRegistryEnable) {
+      throw new Refused(problemOf("not-found", "The schema registry of this node is off: restart the node with --schema-registry"));
+    }
+    const response = await postToRegistry(path, body, call);
+    if (!response.ok) throw refusalOf(response.status, (await response.json() as { message: string }).message);
+    return await response.json() as T;
+  };
+  const versionsPath = (subject: string) => `/subjects/${encodeURIComponent(subject)}/versions`;
+  // The registry writes the audit line of a change.
+  const common = { method: "post", tag: "schemas", params: { subject: subjectName }, body: NewSchema, audited: () => null } as const;
+
+  api.add({
+    ...common,
+    path: "/v1/subjects/{subject}/compatibility",
+    id: "checkSchema",
+    summary: "Check a schema",
+    description: "Checks whether a schema is valid, and compatible with the versions of a subject. Changes nothing.",
+    access: [describesSubject],
+    worksReadOnly: true,
+    answer: SchemaCompatibility,
+    answers: { 200: "The result, also if the schema is invalid" },
+    problems: [404],
+  }, async ({ params: { subject }, body, ...call }) => {
+    const { messages: problems } = await post<{ messages: string[] }>(`/compatibility${versionsPath(subject)}?verbose=true`, body, call);
+    const registry = await services.schemas.current(call.deadline);
+    const target = registry.aliased(storedName(subject));
+    const { compatibilityLevel } = registry.config(target);
+    const isNewSubject = registry.versions(target).length === 0;
+    return { status: 200, body: { isCompatible: problems.length === 0, compatibilityLevel, isNewSubject, problems } };
+  });
+
+  api.add({
+    ...common,
+    path: "/v1/subjects/{subject}/versions",
+    id: "registerSchema",
+    summary: "Register a schema",
+    description: "Adds a version to a subject, or creates the subject. The schema must be compatible.",
+    access: [{ ...describesSubject, operation: "write" }],
+    answer: RegisteredSchema,
+    answers: { 200: "The new version, or the one that has this schema already" },
+    problems: [404, 409],
+  }, async ({ params: { subject }, body, ...call }) => {
+    const { version, id } = await post<SchemaVersion>(versionsPath(subject), body, call);
+    const registry = await services.schemas.current(call.deadline);
+    return { status: 200, body: { subject: registry.aliased(storedName(subject)), version, id } };
+  });
+}
+
+/** Converts an error of Confluent's API. Its status 500 means that the outcome is unknown. */
+function refusalOf(status: number, message: string): Refused {
+  if (status > 500) return new Refused("LEADER_NOT_AVAILABLE", message);
+  const kinds = { 403: "not-authorized", 404: "not-found", 409: "schema-incompatible", 500: "timed-out" } as const;
+  return new Refused(problemOf(kinds[status as keyof typeof kinds] ?? "invalid-request", message));
 }

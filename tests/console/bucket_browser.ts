@@ -4,7 +4,7 @@ import { Admin, Broker, Producer } from "../../mod.ts";
 import { useBuckets, write } from "../bucket/clusters.ts";
 import { startTiered } from "../bucket/tiered_topic.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
-import { checkView, click, open, openConsole, submit } from "./support.ts";
+import { checkView, click, open, openConsole, openEager, submit } from "./support.ts";
 
 const newBucket = useBuckets();
 const folder = ownFolder("barnabas-bucket-");
@@ -17,7 +17,7 @@ test("an administrator gets a deleted topic back from the bucket", async () => {
   await using producer = await Producer.connect({ bootstrapServers });
   await producer.send({ topic: "orders", value: "tea" });
   const url = `http://127.0.0.1:${broker.adminAddress!.port}/`;
-  await using page = await openConsole(url);
+  await using page = await openEager(url);
   await page.getByText("Copy in the bucket").waitFor();
   await checkView(page, "bucket-overview");
   while (!(await (await fetch(`${url}v1/bucket?topic=orders`)).text()).includes('"offsetCount":1'));

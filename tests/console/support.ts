@@ -2,13 +2,14 @@
  * Drives the web console in Chromium. All test files of a run share one browser and one cluster, which end with the process:
  * `bun test --timeout 60000 ./tests/console/*_browser.ts`
  */
-import axe from "axe-core";
 import { expect } from "bun:test";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { afterRun } from "../support/after_run.ts";
 import { TestCluster } from "../support/cluster.ts";
 
 const WAIT_MS = 20_000;
+/** A page loads this build in half the time of `axe.source`. */
+const AXE = Bun.file(new URL(import.meta.resolve("axe-core/axe.min.js")));
 export const PHONE = { width: 390, height: 844 };
 
 const shared: { browser?: Promise<Browser>; cluster?: Promise<TestCluster> } = {};
@@ -61,7 +62,7 @@ export async function openEager(url: string): Promise<Page> {
  * saves pictures of the view there.
  */
 export async function checkView(page: Page, name: string): Promise<void> {
-  if (await page.evaluate("typeof axe") === "undefined") await page.evaluate(axe.source);
+  if (await page.evaluate("typeof axe") === "undefined") await page.evaluate(await AXE.text());
   const directory = process.env.CONSOLE_SCREENSHOTS;
   // Only the contrast depends on the theme.
   for (const [theme, rules] of [["dark", { runOnly: ["color-contrast"] }], ["light", {}]] as const) {

@@ -27,6 +27,7 @@ test("a user sees a stuck group on the overview, follows it to its record, and r
   expect(page.url()).toEndWith(record);
   await page.locator("pre", { hasText: "poison" }).waitFor();
 
+  await node.call("POST", "/topics/tea/records", { records: [{ value: "black" }] });
   await page.goto(`${consoleUrl(node.cluster)}#/topics/tea/partitions`);
   await page.getByText(/^Throughput[\d.]*[1-9] records.s.*Retention7 dReaders4 groups1 stuck1 far behind/).waitFor();
   await page.getByRole("button", { name: "Actions" }).press("Enter");
@@ -35,7 +36,7 @@ test("a user sees a stuck group on the overview, follows it to its record, and r
   await page.locator(":focus", { hasText: "Delete topic" }).press("Escape");
   await page.locator("[aria-expanded=false]:focus", { hasText: "Actions" }).waitFor();
   await choose(page, "Delete records");
-  await click(page, "Delete 2 records");
+  await click(page, "Delete 3 records");
   await lossDialog(page).getByText("production").waitFor();
   expect(await page.title()).toBe("tea · production");
 });

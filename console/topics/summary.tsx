@@ -5,6 +5,9 @@ import { describeRetention } from "../settings/units.ts";
 import { api, apiList, Facts, formatBytes, formatCompact, formatCount, href, may, plural, type Responses, useData } from "../ui/mod.ts";
 import { isTiered, type Topic } from "./model.ts";
 
+/** The defaults of the cluster rarely change. */
+const DEFAULTS_REFRESH_MS = 60_000;
+
 export function Summary({ topic }: { readonly topic: Topic }) {
   const { name } = topic;
   const sizes = isTiered(topic)
@@ -44,7 +47,7 @@ function Throughput({ name }: { readonly name: string }) {
 
 function Retention({ topic: { name, configs } }: { readonly topic: Topic }) {
   const load = (signal: AbortSignal) => apiList(["topics", name, "configs"], (page: Responses.ConfigPage) => page.configs, { signal });
-  const { data, error } = useData(load, [name, JSON.stringify(configs)], null);
+  const { data, error } = useData(load, [name, JSON.stringify(configs)], DEFAULTS_REFRESH_MS);
   if (error || !data) return <Missing error={error} />;
   return <>{describeRetention((setting) => data.find(({ name }) => name === setting)!.value!)}</>;
 }
@@ -56,7 +59,7 @@ function Readers({ name }: { readonly name: string }) {
   if (groups.length === 0) return <>{isComplete ? "No group" : "Unknown"}</>;
   return (
     <span class="row">
-      <a href={href(["topics", name, "groups"])}>{plural(groups.length, "group")}</a>
+      <a href={href(["topics", name, "groups"])}>{!isComplete && "At least "}{plural(groups.length, "group")}</a>
       {TROUBLES.map((kind) => {
         const count = groups.filter(({ trouble }) => trouble?.kind === kind).length;
         return count > 0 && <TroubleBadge key={kind} trouble={kind} count={count} />;

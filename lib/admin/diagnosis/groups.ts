@@ -21,7 +21,7 @@ const TEXTS = {
   },
 };
 
-/** @param troubles by group id, the most important first. */
+/** @param troubles by group id. The commands name the first group of each kind. */
 export function groupFindings(
   troubles: ReadonlyMap<string, PartitionName & { readonly kind: Trouble; readonly offset: number }>,
 ): Finding[] {

@@ -136,7 +136,7 @@ export function groupLagRoutes(api: Api, history: History): void {
 /** Returns the groups of all nodes that are stuck or far behind, and that the caller may describe. */
 export async function troubledGroups(history: History, call: Call) {
   const { answers } = await groupLags.ask(history, { topic: null, troubled: true, after: "", limit: LIMIT_MAX }, call);
-  const groups = [...answers.values()].flatMap(({ groups }) => groups).sort((a, b) => (b.lagMs ?? 0) - (a.lagMs ?? 0));
+  const groups = [...answers.values()].flatMap(({ groups }) => groups).sort((a, b) => a.groupId < b.groupId ? -1 : 1);
   return new Map(groups.flatMap(({ groupId, trouble }) => trouble ? [[groupId, trouble]] : []));
 }
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { LongPolls } from "../../lib/admin/v1/queues/worker_routes.ts";
 import { NODE_CALLER, writeBatch } from "../../lib/broker/mod.ts";
-import { encodeBatch, type NewRecord } from "../../lib/protocol/mod.ts";
+import { encodeBatch, type NewRecord, OFFSETS_TOPIC } from "../../lib/protocol/mod.ts";
 import { run } from "../cli/program.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { type Answer, ask } from "./ask_node.ts";
@@ -82,6 +82,13 @@ function letter(group: string, topic: string, offset: number, value: string | nu
     .map(([name, text]) => ({ key: `__dlq.errors.${name}`, value: Buffer.from(String(text)) }));
   return { key: null, value: value === null ? null : Buffer.from(value), headers, timestamp: Date.now() };
 }
+
+test("a refused first queue creates no offsets topic", async () => {
+  for (const wrong of [{ deadLetterTopic: "jobs" }, { deliveriesMax: 1_000_000 }]) {
+    expect((await send("PUT /queues/refused", { topics: ["jobs"], ...wrong })).status).toBe(400);
+  }
+  expect(cluster.node(1).controller.image.topics.has(OFFSETS_TOPIC)).toBe(false);
+});
 
 test("a worker receives through one node and acknowledges through another, and the figures follow", async () => {
   await create("work", { backoffMs: 600_000 });

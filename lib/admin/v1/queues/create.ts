@@ -2,6 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import { type Call, type Services, topicChanges } from "../../../broker/mod.ts";
 import { resolveTopicConfig } from "../../../config/mod.ts";
+import { OFFSETS_TOPIC } from "../../../protocol/mod.ts";
 import { topicNameProblem } from "../../../state/mod.ts";
 import { checkPermission } from "../../denial.ts";
 import { queueTopics, unfinishedIn } from "../../lag/queues.ts";
@@ -53,11 +54,7 @@ export async function ensureQueue(services: Services, id: string, wanted: Wanted
   const { caller, deadline } = call;
   const { controller, groups, shares, authorizer } = services;
   checkSharesAreOn(services);
-  // `locate` may create the offsets topic. A request without topics creates no queue, and so does not need it.
-  if (wanted.topics.length > 0) {
-    const { error } = await groups.locate(id, deadline);
-    if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");
-  }
+  const hasCoordinators = controller.image.topics.has(OFFSETS_TOPIC);
   const group = await groupOf(services, id, deadline);
   const isNew = !isQueue(services, id);
   if (isNew && group !== null) throw new Refused("INVALID_GROUP_ID", `"${id}" is a consumer group: choose another name for the queue`);
@@ -81,6 +78,12 @@ export async function ensureQueue(services: Services, id: string, wanted: Wanted
     }
   };
   await configure(true);
+  if (!hasCoordinators) {
+    // Creates the offsets topic. The request then starts again, because another node may have become the coordinator.
+    const { error } = await groups.locate(id, deadline);
+    if (error !== "NONE") throw new Refused(error, "There is no coordinator yet: retry in a moment");
+    return await ensureQueue(services, id, wanted, call);
+  }
   const created = missing.map(({ name, operations: configs }) => {
     const partitions = wanted.topics.includes(name) ? wanted.partitions ?? -1 : 1;
     return { name, partitions, replicationFactor: -1, assignments: [], configs };

@@ -56,6 +56,8 @@ export class ConsumerGroup {
   targetTimestampMs = 0;
   /** Value of `Topics.version` when the group last checked its subscribed topics for changes. -1 forces a new check. */
   topicsVersion = -1;
+  /** Time of that check, in monotonic milliseconds. */
+  topicsCheckedAtMs = -Infinity;
   /** Time at which the target assignment was last computed, in monotonic milliseconds. -Infinity if not computed since log replay. */
   assignedAtMs = -Infinity;
   /** Whether the tombstones of the group are being written. */

@@ -16,9 +16,13 @@ export interface Report {
   readonly previous: Subscription | null;
 }
 
+/** A new token can change which topics a member may see, while the metadata stays the same. */
+const REGEX_REFRESH_MS = 600_000;
+
 /** Computes a new target assignment if members, subscriptions or topics have changed. */
 export function refreshTarget(context: StepContext, group: ConsumerGroup, clusterTopics: Topics, hasSubscriptionChanged: boolean): void {
-  if (hasSubscriptionChanged || group.topicsVersion !== clusterTopics.version) considerTopics(group, clusterTopics, context.now);
+  const isDue = group.regexes.size > 0 && context.now.mono - group.topicsCheckedAtMs >= REGEX_REFRESH_MS;
+  if (hasSubscriptionChanged || isDue || group.topicsVersion !== clusterTopics.version) considerTopics(group, clusterTopics, context.now);
   if (hasSubscriptionChanged) group.requestTarget();
   if (group.epoch > group.targetEpoch) {
     updateTarget(group, clusterTopics, context.state.settings.consumerGroup(group.groupId), context.now);

@@ -19,6 +19,7 @@ const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = { uniform: uniformAs
 export function considerTopics(group: ConsumerGroup, topics: Topics, now: Now): void {
   resolveRegexes(group, topics, now);
   group.topicsVersion = topics.version;
+  group.topicsCheckedAtMs = now.mono;
   const hash = metadataHash(group, topics);
   if (hash === group.metadataHash) return;
   group.metadataHash = hash;

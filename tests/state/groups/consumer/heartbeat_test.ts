@@ -122,6 +122,15 @@ test("a regular expression subscribes to all matching topics, also to later ones
   expect(a.beat({ topicRegex: "tea" })).toBe("tea0");
 });
 
+test("a regular expression follows a member's new permissions after ten minutes, without a change of the metadata", () => {
+  const groups = groupsWithTopic(1);
+  groups.settings = { ...groups.settings, sessionTimeoutMs: 3_600_000 };
+  const a = groups.member("a", { topicNames: null, topicRegex: "t.*" });
+  expect([a.beat({ clusterTopics: { ...groups.clusterTopics, matching: () => [] } }), a.beat()]).toEqual(["", ""]);
+  groups.advance(600_000);
+  expect(a.beat()).toBe("t0");
+});
+
 test("a member loses the partitions of a topic as soon as it unsubscribes", () => {
   const groups = groupsWithTopic(1);
   groups.topic("u", 1);

@@ -115,11 +115,24 @@ function httpRulesOf(config: NodeSettings, others: readonly LoginRules[], report
   const hasUsers = others.length === 0 ||
     ["sasl.jaas.config", "plain.sasl.jaas.config"].some((name) => config.isSetForListener(ADMIN_LISTENER, name));
   const tokens = hasTokens ? tokenRulesOf(values, report) : enabled.includes("OAUTHBEARER") ? inherited : null;
+  const provider = values.saslOauthbearerExpectedIssuer === "" && tokens !== null ? tokens : claimRulesOf(values);
   return {
     mechanisms: enabled.filter((mechanism) => mechanism !== "OAUTHBEARER" || tokens !== null),
     fixedUsers: hasUsers ? fixedUsersOf(config, ADMIN_LISTENER, report) : others.flatMap(({ fixedUsers }) => fixedUsers),
-    tokens,
-    signOn: signOnRulesOf(values, tokens, report),
+    tokens: tokens && { ...tokens, ...httpClaimsOf(config, tokens, others) },
+    signOn: signOnRulesOf(values, httpClaimsOf(config, provider, others), report),
+  };
+}
+
+/** Without a setting of its own, HTTP reads the groups of an issuer as the Kafka listeners do. A user could otherwise escape a denial. */
+function httpClaimsOf(config: NodeSettings, rules: ClaimRules, others: readonly LoginRules[]): ClaimRules {
+  const own = claimRulesOf(config.ofListener(ADMIN_LISTENER, "OAUTHBEARER"));
+  const isSet = (name: string) => [name, `oauthbearer.${name}`].some((one) => config.isSetForListener(ADMIN_LISTENER, one));
+  const withGroups = [rules, ...others.map(({ tokens }) => tokens)].find((one) => one?.issuer === rules.issuer && one.groupsClaim !== "");
+  return {
+    ...rules,
+    userClaim: (isSet("sasl.oauthbearer.sub.claim.name") ? own : rules).userClaim,
+    groupsClaim: (isSet("sasl.oauthbearer.groups.claim.name") ? own : withGroups ?? own).groupsClaim,
   };
 }
 
@@ -181,11 +194,9 @@ const claimRulesOf = (values: BrokerSettings): ClaimRules => ({
 const wantsSignOn = (values: BrokerSettings): boolean =>
   [values.adminSsoClientId, values.adminSsoClientSecret, values.adminSsoUserClaimName].some((value) => value !== "");
 
-/** @param tokens name the provider if only a Kafka listener has its settings. */
-function signOnRulesOf(values: BrokerSettings, tokens: TokenRules | null, report: Report): SignOnRules | null {
+function signOnRulesOf(values: BrokerSettings, claims: ClaimRules, report: Report): SignOnRules | null {
   if (!wantsSignOn(values)) return null;
   const { adminSsoClientId: clientId, adminSsoClientSecret: clientSecret, adminSsoScopes: scopes } = values;
-  const claims = values.saslOauthbearerExpectedIssuer === "" && tokens !== null ? tokens : claimRulesOf(values);
   const required = {
     '"admin.sso.client.id"': clientId !== "",
     'the URL of the provider in "sasl.oauthbearer.expected.issuer"': /^https?:/.test(claims.issuer) && URL.canParse(claims.issuer),
@@ -195,6 +206,5 @@ function signOnRulesOf(values: BrokerSettings, tokens: TokenRules | null, report
   const missing = Object.entries(required).filter(([, isSet]) => !isSet);
   for (const [need] of missing) report(`single sign-on needs ${need}`);
   if (missing.length > 0) return null;
-  const groupsClaim = values.saslOauthbearerGroupsClaimName || claims.groupsClaim;
-  return { ...claims, userClaim: values.adminSsoUserClaimName || claims.userClaim, groupsClaim, clientId, clientSecret, scopes };
+  return { ...claims, userClaim: values.adminSsoUserClaimName || claims.userClaim, clientId, clientSecret, scopes };
 }

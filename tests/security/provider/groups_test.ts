@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { userOf } from "../../../lib/broker/security/login/claims.ts";
-import { loadSettings, STANDARD_AUTHORIZER } from "../../../lib/config/mod.ts";
+import { ADMIN_LISTENER, loadSettings, loginRulesOf, NodeSettings, STANDARD_AUTHORIZER } from "../../../lib/config/mod.ts";
 import { Producer } from "../../../mod.ts";
 import { TestCluster } from "../../support/cluster.ts";
 import { acl } from "../acls.ts";
@@ -25,6 +25,25 @@ test.each<[string, object, unknown]>([
 
 test("a group in super.users needs the claim of the groups", () => {
   expect(loadSettings({ properties: "super.users=Group:root" }).errors).toEqual([expect.stringContaining("no user has groups")]);
+});
+
+test.each([
+  ["", "listener.name.sasl_plaintext.oauthbearer.", "sub"],
+  ["listener.name.sasl_plaintext.", "listener.name.admin.", "email"],
+])("HTTP has groups if the provider has the prefix %j, and the claims %j", (ofProvider, ofClaims, userClaim) => {
+  const properties = `
+    listeners=SASL_PLAINTEXT://127.0.0.1:9092
+    authorizer.class.name=${STANDARD_AUTHORIZER}
+    admin.sso.client.id=console
+    sasl.enabled.mechanisms=OAUTHBEARER
+    ${ofProvider}sasl.oauthbearer.jwks.endpoint.url=https://id.example/keys
+    ${ofProvider}sasl.oauthbearer.expected.issuer=https://id.example
+    ${ofProvider}sasl.oauthbearer.expected.audience=kafka
+    ${ofClaims}sasl.oauthbearer.sub.claim.name=${userClaim}
+    ${ofClaims}sasl.oauthbearer.groups.claim.name=roles`;
+  const claims = { userClaim, groupsClaim: "roles" };
+  const rules = loginRulesOf(new NodeSettings(loadSettings({ properties }).given));
+  expect(rules.get(ADMIN_LISTENER)).toMatchObject({ tokens: claims, signOn: claims });
 });
 
 test("groups apply to forwarded requests of Kafka, HTTP and the registry, and to sessions of another node", async () => {

@@ -54,6 +54,11 @@ test("each new login of a connection replaces its groups, and groups need their 
   expect([await logIn(token({ groups: ["a"] })), await logIn(token())]).toEqual([FAILED, "NONE"]);
 });
 
+test("a token cannot have a reserved user name, or one that is too long to forward", async () => {
+  const { token, logIn } = setup();
+  for (const sub of ["ANONYMOUS", "*", "x".repeat(40_000)]) expect(await logIn(token({ sub }))).toBe(FAILED);
+});
+
 test("CVE-2026-33557, CVE-2026-110985: unsigned and foreign tokens fail, and there is no start without keys", async () => {
   const { claims, token, logIn } = setup();
   const [header, , signature] = (await token()).split(".");

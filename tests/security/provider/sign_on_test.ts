@@ -72,6 +72,12 @@ test.each([
   expect(await setUp().signOn(fault)).toMatchObject(failure(reason));
 });
 
+test("the provider cannot sign on as the first user, but as any other user with a password", async () => {
+  const alice = { claims: { email: "alice" } };
+  expect(await setUp({ "bootstrap.user.name": "alice" }).signOn(alice)).toMatchObject(failure("first user"));
+  expect(await setUp().signOn(alice)).toMatchObject({ principal: "User:alice" });
+});
+
 test("groups that the ID token lacks come from the user info of the same user, or the sign-on fails", async () => {
   const { bodies, signOn } = setUp();
   const thin = { claims: { groups: undefined } };

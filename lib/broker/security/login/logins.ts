@@ -127,6 +127,10 @@ export class Logins {
     const attempt: Attempt = { listener: ADMIN_LISTENER, mechanism: "sso", remote };
     return this.#judge(attempt, async () => {
       const user = await (await this.#loadSignOn()).finish(returned, remote.host);
+      // `--secure` makes "admin" a super user, and many providers have an unrelated account with this name.
+      if (user.user === this.#config.values.bootstrapUserName && this.users.exists(user.user)) {
+        throw new SaslFailed(`"${user.user}" is the first user of this cluster: log in with its password, or with another account`);
+      }
       return this.#admit(attempt, user, this.limitsOf(ADMIN_LISTENER, "OAUTHBEARER").sessionMs);
     });
   }
@@ -134,7 +138,7 @@ export class Logins {
   /** Returns why the ACLs of a principal may apply to no client, or null. */
   noteAbout(principal: string): string | null {
     if (principal === ALL_USERS || principal === ANONYMOUS) return null;
-    if (principal === `${GROUP_PREFIX}*`) return `${principal} is no wildcard. Name a group, or use ${ALL_USERS} for all users.`;
+    if (principal.endsWith("*")) return `${principal} is no wildcard. Write the full name, or use ${ALL_USERS} for all users.`;
     if (principal.startsWith(GROUP_PREFIX)) {
       if (hasGroups(this.#allRules())) return null;
       return 'ACLs for groups have no effect. They need tokens or single sign-on, and the setting "sasl.oauthbearer.groups.claim.name".';
@@ -226,6 +230,9 @@ export class Logins {
 
   #admit(attempt: Attempt, { user, groups }: TokenUser, lifetimeMs: number): LoggedIn {
     attempt.user = user;
+    if (user.length > USER_NAME_LENGTH_MAX) throw new SaslFailed(`the user name is longer than ${USER_NAME_LENGTH_MAX} characters`);
+    // ANONYMOUS is often a super user for an internal listener. An ACL for the user "*" would apply to everyone.
+    if ([ANONYMOUS, ALL_USERS].includes(`User:${user}`)) throw new SaslFailed(`the user name "${user}" is reserved: use another account`);
     // An older node would judge forwarded requests without their groups.
     const refusal = groups === NO_GROUPS ? null : refusalBelowLevel(this.#controller.image, VERSION_LEVELS.userGroups, "use groups");
     if (refusal !== null) throw new SaslFailed(refusal.message);

@@ -105,19 +105,24 @@ describe("the npm package", () => {
     expect(await run(project, "node", "common.cjs")).toEqual({ code: 0, text: "1\n" });
   });
 
-  test("serves the console in Node.js and Deno", async () => {
+  test("serves the console and its searches in Node.js and Deno", async () => {
     const body = `.then(async ({ Broker }) => {
       const broker = await Broker.start({ storage: "memory", admin: "127.0.0.1:0" });
       for (const encoding of ["gzip", "identity"]) {
         const page = await fetch("http://127.0.0.1:" + broker.adminAddress.port, { headers: { "accept-encoding": encoding } });
         console.log(String((await page.text()).includes("Skip to content")));
       }
+      await broker.createTopic("t");
+      await broker.produce("t", [{ key: Uint8Array.of(0x41, 1), value: Uint8Array.of(0x91, 2) }]);
+      const query = "key=QQE=&keyDecoder=cbor&valueDecoder=msgpack&filter=key.matches('^AQ')?value[0]*2==4:false";
+      const found = await fetch("http://127.0.0.1:" + broker.adminAddress.port + "/v1/topics/t/records?" + query);
+      console.log((await found.json()).records[0].value.decoded.json);
       await broker.close();
     });`;
     await writeFile(join(project, "console.cjs"), `Promise.resolve(require("barnabas"))${body}`);
     await writeFile(join(project, "console.mjs"), `import("barnabas")${body}`);
     for (const command of [["node", "console.cjs"], ["node", "console.mjs"], ["deno", "run", "--allow-net", "console.mjs"]]) {
-      expect([command, await run(project, ...command)]).toEqual([command, { code: 0, text: "true\ntrue\n" }]);
+      expect([command, await run(project, ...command)]).toEqual([command, { code: 0, text: "true\ntrue\n[2]\n" }]);
     }
   });
 

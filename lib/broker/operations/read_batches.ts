@@ -35,6 +35,8 @@ export interface BatchRange extends PartitionName {
   readonly isCommittedOnly: boolean;
   /** Ends the wait for memory or for the bucket before the deadline. */
   readonly waitMs?: number;
+  /** Provides the memory for the batches. Default: a new buffer. */
+  readonly allocate?: (length: number) => Uint8Array;
 }
 
 /** Null for records without a transaction. `open` also stands for an outcome that is not known. */
@@ -146,7 +148,14 @@ function batchesOf(
   }
   const { records, abortedTransactions, lastStableOffset = -1 } = row!;
   // Copies the records, because the log reuses its buffers.
-  const whole = new Uint8Array(records instanceof Uint8Array ? records : Buffer.concat(records ?? []));
+  const chunks = records instanceof Uint8Array ? [records] : records ?? [];
+  const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+  const whole = range.allocate?.(length) ?? new Uint8Array(length);
+  let copied = 0;
+  for (const chunk of chunks) {
+    whole.set(chunk, copied);
+    copied += chunk.length;
+  }
   if (whole.length === 0 && range.from < lastStableOffset && mayBeInBucket(services, range)) {
     return refused(
       "KAFKA_STORAGE_ERROR",

@@ -191,7 +191,6 @@ class Expression {
       for (const operand of compiled) {
         const value = operand(scope);
         if (value instanceof Failure) return value;
-        scope.use(value);
         values.push(value);
       }
       const result = operation(scope, values);

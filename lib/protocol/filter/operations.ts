@@ -63,9 +63,15 @@ export class Operations {
     const order = ORDERS.get(name);
     return (scope, operands) => {
       const [a, b] = operands;
-      if (order !== undefined && typeof a !== "object" && kindOf(a) === kindOf(b)) return order(a as number, b as number);
+      if (order !== undefined && typeof a !== "object" && kindOf(a) === kindOf(b)) {
+        scope.compare(a, b);
+        return order(a as number, b as number);
+      }
       if (name === "in" && Array.isArray(b)) return b.some((item) => this.#equals(scope, a, item, 0));
-      if (name === "in" && isMap(b)) return typeof a !== "object" && Object.hasOwn(b, String(a));
+      if (name === "in" && isMap(b)) {
+        scope.use(a);
+        return typeof a !== "object" && Object.hasOwn(b, String(a));
+      }
       if (name !== "+" || !Array.isArray(a) || !Array.isArray(b)) return library(scope, operands);
       scope.spend(a.length + b.length);
       return a.concat(b);
@@ -89,6 +95,7 @@ export class Operations {
     let evaluate: ReturnType<Environment["parse"]>;
     return (scope, operands) => {
       scope.spend(LIBRARY_STEPS + costOf(name, operands));
+      for (const operand of operands) scope.use(operand);
       const [x0, x1, x2] = operands.map((operand) => Array.isArray(operand) ? [] : isMap(operand) ? {} : operand);
       try {
         return (evaluate ??= this.#environment.parse(source))({ x0, x1, x2 });
@@ -103,9 +110,8 @@ export class Operations {
 
   #equals(scope: RecordScope, a: unknown, b: unknown, depth: number): boolean {
     scope.spend(depth > COMPARED_DEPTH_MAX ? Infinity : 1);
-    scope.use(a);
-    scope.use(b);
     if (a === null || b === null) return a === b;
+    scope.compare(a, b);
     if (typeof a !== "object" && typeof b !== "object") {
       return a === b || typeof a !== typeof b && kindOf(a) === kindOf(b) && a! <= b! && a! >= b!;
     }
@@ -133,7 +139,7 @@ function costOf(name: string, [first, second]: readonly unknown[]): number {
 
 /** Replaces the function of the library, which refuses dates and long fractions, and depends on the time zone of the machine. */
 function timestampOf(scope: RecordScope, value: unknown): Date | Failure {
-  scope.spend(LIBRARY_STEPS);
+  scope.spend(LIBRARY_STEPS + lengthOf(value));
   const time = typeof value === "string" ? parseIsoTime(value) : null;
   if (time !== null && time.days !== null) {
     return new Date(1000 * (time.days * SECONDS_PER_DAY + (time.seconds ?? 0)) + Math.floor(time.nanoseconds / 1e6));

@@ -44,11 +44,19 @@ export class RecordScope {
     if ((this.#steps -= steps) < 0) throw new TooCostly();
   }
 
-  /** Call this for each value that is compared, or passed to a function. */
+  /** Call this for each value that is a name, or the input of a computation. */
   use(value: unknown): void {
     if (typeof value === "string") this.spend(value.length / CHARACTERS_PER_STEP);
     else if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER) this.hasLargeNumber = true;
     else if (typeof value === "bigint" && Math.abs(Number(value)) > 2 ** 64) this.spend(HUGE_INTEGER_STEPS);
+  }
+
+  /** Call this before a comparison. Rounding keeps the order of numbers, so it matters only for a tie. */
+  compare(a: unknown, b: unknown): void {
+    const isNumber = (value: unknown) => typeof value === "number" || typeof value === "bigint";
+    if (isNumber(a) && isNumber(b) && Number(a) !== Number(b)) return;
+    this.use(a);
+    this.use(b);
   }
 
   text(part: Part): string | null {

@@ -6,6 +6,7 @@ import type { Partition } from "../../../replication/types.ts";
 import { Refused } from "../status.ts";
 import type { PartDecoder } from "./part_decoder.ts";
 import { decodeRecord, headerCountOf, HEADERS_MAX, type PeekedRecord, recordsOf } from "./peek.ts";
+import type { ReadBuffer } from "./read_memory.ts";
 import { decodedBytesOf, recordJson } from "./record_json.ts";
 import { type DecodedParts, UNKNOWN_ID } from "../../../registry/records/mod.ts";
 import type { FoundRecord, SearchQuery } from "./search_schemas.ts";
@@ -37,6 +38,8 @@ export interface ScanContext {
   readonly bytesMax: number;
   /** See `withReadMemory`. */
   readonly unpackedBytesMax: number;
+  /** Only one partition at a time runs a step, and no bytes of a batch are kept after it. */
+  readonly buffer: ReadBuffer;
   /** Returns a promise to wait for if the current turn of the event loop has been long enough. */
   pause(): Promise<void> | null;
 }
@@ -47,6 +50,8 @@ export const rankOf = (timestamp: number | bigint | string, { order }: SearchQue
 
 /** Returns the size that counts for `bytesMax`. JSON with many values counts more than text of the same length. */
 const shownBytesOf = (bytes: Uint8Array): number => parsedBytesOf(bytes.subarray(0, SHOWN_BYTES)) / JSON_COPIES;
+
+const bytesOf = (batches: readonly ReadBatch[]): number => batches.reduce((sum, { bytes }) => sum + (bytes?.length ?? 0), 1);
 
 export class PartitionScan {
   readonly records: FoundRecord[] = [];
@@ -90,6 +95,7 @@ export class PartitionScan {
   async step(stopAt: number): Promise<void> {
     const { clock } = this.#context.services.io;
     const mustStop = () => this.isDone || this.isFull || clock.mono() >= stopAt;
+    this.#context.buffer.reset();
     const batches = this.#isForward ? await this.#read(this.start) : await this.#readBackward();
     this.#readBytes = Math.min(4 * this.#readBytes, READ_BYTES_MAX);
     if (batches.length === 0) this.#pass(this.start, this.end);
@@ -108,10 +114,10 @@ export class PartitionScan {
     else this.end = Math.max(this.start, Math.min(this.end, first));
   }
 
-  async #read(from: number): Promise<readonly ReadBatch[]> {
-    const { services, topic, query, call } = this.#context;
+  async #read(from: number, maxBytes = this.#readBytes): Promise<readonly ReadBatch[]> {
+    const { services, topic, query, call, buffer: { allocate } } = this.#context;
     const isCommittedOnly = query.isolation === "read_committed";
-    const range = { topic, partition: this.partition, from, maxBytes: this.#readBytes, isCommittedOnly };
+    const range = { topic, partition: this.partition, from, maxBytes, isCommittedOnly, allocate };
     const read = await readWithTransactions(
       services,
       this.#local,
@@ -131,14 +137,15 @@ export class PartitionScan {
       let batches: ReadBatch[] = [];
       let next = from;
       for (let reads = 0; reads < READS_MAX && next < this.end; reads++) {
-        const read = await this.#read(next);
+        // The second read usually needs only a small rest.
+        const restBytes = reads === 1 ? 1.1 * (this.end - next) * bytesOf(batches) / (next - batches[0]!.baseOffset) : Infinity;
+        const read = await this.#read(next, Math.min(this.#readBytes, Math.ceil(restBytes)));
         batches = batches.concat(read.filter(({ baseOffset }) => baseOffset < this.end));
         next = read.at(-1)?.nextOffset ?? this.end;
       }
       if (next < this.end) continue;
-      const bytes = batches.reduce((sum, batch) => sum + (batch.bytes?.length ?? 0), 1);
       const offsets = this.end - Math.min(from, batches[0]?.baseOffset ?? from);
-      this.#span = Math.ceil(offsets * Math.min(8, 0.9 * this.#readBytes / bytes));
+      this.#span = Math.ceil(offsets * Math.min(8, 0.9 * this.#readBytes / bytesOf(batches)));
       // The last entry stands for the offsets that compaction has removed.
       return [...batches.reverse(), { baseOffset: from, nextOffset: from, bytes: null, transaction: null }];
     }

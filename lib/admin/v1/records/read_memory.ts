@@ -9,6 +9,24 @@ const USUAL_BYTES_MAX = MIB;
 /** Batches as they are in the log. */
 const READ_BYTES = 2 * MIB;
 
+const REUSED_BYTES_MIN = 64 * 1024;
+
+/** Memory that the large reads of a search use again. With a new buffer for each read, garbage collection takes half of its time. */
+export class ReadBuffer {
+  #bytes: Uint8Array | undefined;
+  #used = 0;
+
+  readonly allocate = (length: number): Uint8Array => {
+    if (length < REUSED_BYTES_MIN || this.#used + length > READ_BYTES) return new Uint8Array(length);
+    return (this.#bytes ??= new Uint8Array(READ_BYTES)).subarray(this.#used, this.#used += length);
+  };
+
+  /** Allows later reads to overwrite all earlier ones. */
+  reset(): void {
+    this.#used = 0;
+  }
+}
+
 /** A batch needs more memory than the job has reserved. */
 export class NeedsMoreMemory extends Error {
   override readonly name = "NeedsMoreMemory";

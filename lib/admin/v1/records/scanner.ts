@@ -12,7 +12,7 @@ import { Refused } from "../status.ts";
 import { encodeCursor, type Range } from "./cursor.ts";
 import { BUCKET_WAIT_MS, PartitionScan, type ScanContext, SHOWN_BYTES } from "./partition_scan.ts";
 import { readableEnd } from "./peek.ts";
-import { withReadMemory } from "./read_memory.ts";
+import { ReadBuffer, withReadMemory } from "./read_memory.ts";
 import { partDecoder } from "./part_decoder.ts";
 import { type FoundRecord, LIMIT, type SearchQuery } from "./search_schemas.ts";
 
@@ -204,6 +204,7 @@ export class Scanner {
       recordsMax: Math.min(query.limit ?? LIMIT, Math.ceil(RECORDS_MAX / share)),
       bytesMax: BYTES_MAX / share,
       unpackedBytesMax,
+      buffer: new ReadBuffer(),
       pause: () => clock.mono() < turnEndsAt ? null : nextTurn(),
     };
     const scans = ranges.map(({ local, start, end }) => new PartitionScan(context, local, start, end));

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { createEnvironment } from "../../lib/protocol/filter/language.ts";
+import { prefilterOf } from "../../lib/protocol/filter/prefilter.ts";
 import { compileFilter, type FilterTerms, type InvalidFilter } from "../../lib/protocol/mod.ts";
 
 const ORDER =
@@ -72,6 +73,19 @@ test("a filter finds each field by the JSON of its name and value", async () => 
   const json = fc.oneof(fc.oneof(text, fc.double(), fc.boolean()).map((value) => JSON.stringify(value)), fc.bigInt().map(String));
   const isFound = async (name: string, value: string) => await resultOf(`value[${name}] == ${value}`, `{${name}:${value}}`) === true;
   await fc.assert(fc.asyncProperty(text.map((name) => JSON.stringify(name)), json, isFound), { seed: 1, numRuns: 200 });
+});
+
+test.each([
+  ['value.b > 0 && value.a == "tea"', '{"a":"milk"}', true],
+  ['value.a.exists(x, "tea" in x.b)', '{"a":[]}', true],
+  ['value.a == "tea"', '{"a":"tea"}', false],
+  ['value.a == "tea"', '{"a":"t\\u0065a"}', false],
+  ['value.a == "tea"', '{"a":"te', false],
+  ['value.a == "\ufffd"', '{"a":"\xff"}', false],
+  ['(value.a == "tea" || true) && !(value.a == "tea") && value.a != "tea" && value.a.lowerAscii() == "tea"', '{"a":"TEA"}', false],
+  ['value.a.all(x, x == "tea") && key == "tea" && [key].exists(value, value == "tea")', '{"a":[]}', false],
+])("the prefilter of %s rejects %s: %p", (filter, value, isRejected) => {
+  expect(prefilterOf(createEnvironment().parse(filter).ast)(Buffer.from(value, "latin1"))).toBe(isRejected);
 });
 
 test("a filter agrees with the evaluator of the library", async () => {

@@ -7,6 +7,7 @@ import { suggestion } from "../suggestion.ts";
 import { check, createEnvironment, parse, typeNamed } from "./language.ts";
 import { Failure, isMap, itemsOf, kindOf, type Operation, Operations } from "./operations.ts";
 import { type CompilePattern, patternCompiler } from "./patterns.ts";
+import { prefilterOf } from "./prefilter.ts";
 import { RecordScope, TooCostly, VARIABLES } from "./record_scope.ts";
 import { type FilteredRecord, type FilterResult, invalidExpression } from "./types.ts";
 
@@ -29,6 +30,7 @@ const UNSUPPORTED: ReadonlySet<string> = new Set(["bind", "join", "json"]);
 const FAILED = new Failure("The warning of the part has the reason");
 const NO_RECORD: FilteredRecord = { partition: 0, offset: 0, timestamp: 0, key: null, value: null, headers: [] };
 
+const hasOnlyFailed = ({ hasWorked, warning }: Outcomes): boolean => !hasWorked && warning !== null;
 const sourceOf = ({ input, start, end }: ASTNode): string => input.slice(start, end);
 
 /** @param costMax steps for one record. @throws {InvalidFilter} */
@@ -42,6 +44,8 @@ class Expression {
   readonly #costMax: number;
   readonly #compilePattern: CompilePattern;
   readonly #evaluate: Evaluate;
+  readonly #cannotMatch: (value: Uint8Array | null) => boolean;
+  #isFirstRecord = true;
   readonly #variables = new Set<string>();
   readonly #outcomes: Outcomes[] = [];
   /** During the compilation: the variables of the enclosing macros, outermost first. */
@@ -52,9 +56,11 @@ class Expression {
   constructor(source: string, costMax: number, compilePattern: CompilePattern) {
     this.#costMax = costMax;
     this.#compilePattern = compilePattern;
+    const { ast } = parse(this.#environment, source);
     // The compilation comes first, because it refuses the expressions whose check would take exponential time.
-    this.#evaluate = this.#condition(parse(this.#environment, source).ast);
+    this.#evaluate = this.#condition(ast);
     check(this.#environment, source);
+    this.#cannotMatch = prefilterOf(ast);
     const scope = new RecordScope(NO_RECORD, costMax);
     for (const constant of this.#constants) {
       constant.value = withinLimit(constant.evaluate, scope);
@@ -63,6 +69,9 @@ class Expression {
   }
 
   test(record: FilteredRecord): FilterResult {
+    // Only an evaluation can find a mistake, or withdraw a warning.
+    if (!this.#isFirstRecord && this.#cannotMatch(record.value) && !this.#outcomes.some(hasOnlyFailed)) return false;
+    this.#isFirstRecord = false;
     const result = withinLimit(this.#evaluateExactly, new RecordScope(record, this.#costMax));
     if (!(result instanceof Failure)) return result === true;
     return result === TOO_COSTLY ? "tooCostly" : result.notJson !== undefined && { notJson: result.notJson };
@@ -80,7 +89,7 @@ class Expression {
   }
 
   warnings(): string[] {
-    return [...new Set(this.#outcomes.flatMap(({ hasWorked, warning }) => hasWorked ? [] : warning ?? []))].slice(0, WARNINGS_MAX);
+    return [...new Set(this.#outcomes.filter(hasOnlyFailed).map(({ warning }) => warning!))].slice(0, WARNINGS_MAX);
   }
 
   #newOutcomes(): Outcomes {

@@ -1,5 +1,4 @@
 /** Compiles the regular expressions of a search with RE2, which matches in linear time. */
-import type { RE2JS } from "re2js";
 import { expandedLength, foldsTooMuch, WIDE_RANGES_MAX } from "../regex_cost.ts";
 
 export const TERM_LENGTH_MAX = 256;
@@ -8,7 +7,7 @@ const PROGRAM_SIZE_MAX = 1_000;
 const SIMPLER = "a simpler expression, with fewer repetitions";
 
 /** Returns the pattern, or a description of the accepted input. */
-export type CompilePattern = (source: string) => RE2JS | string;
+export type CompilePattern = (source: string) => { programSize(): number; test(text: string): boolean } | string;
 
 /** All patterns of the returned function share the limits, because they are compiled in one turn of the event loop. */
 export async function patternCompiler(): Promise<CompilePattern> {

@@ -79,6 +79,7 @@ test("acl: an unknown user and a group without effect get a note, and check know
   expect(await add("guest")).toBe("Added 1 ACL\n");
   expect(await add("geust")).toContain('There is no user "geust" with a password');
   expect(await add("Group:cn=a,ou=b")).toContain("ACLs for groups have no effect");
+  expect(await add("Group:")).toContain("has no name");
   expect(await add("Group:sales-*")).toContain("is no wildcard");
   const { out } = await admin("acl", "check", "kim", "read", "topic/notes", "--member-of", "sales; cn=a,ou=b");
   expect(out).toBe('Allowed: an ACL allows "read" on topic/notes to Group:cn=a,ou=b\n');

@@ -76,6 +76,7 @@ const add = command({
   ],
   async run(context, { flags, args }) {
     const entry = { principal: principalOf(args.user), host: flags.host, permission: flags.deny ? "deny" : "allow" } as const;
+    if (/^\w+:$/.test(entry.principal)) throw new UsageError(`"${entry.principal}" has no name: write User:NAME or Group:NAME`);
     const acls = args.resources.map(parsePattern).flatMap((pattern) => {
       const operations = operationsOf(pattern, flags);
       if (operations === null) throw new UsageError("Choose the operations with --operation, --producer or --consumer");

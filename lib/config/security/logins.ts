@@ -115,24 +115,27 @@ function httpRulesOf(config: NodeSettings, others: readonly LoginRules[], report
   const hasUsers = others.length === 0 ||
     ["sasl.jaas.config", "plain.sasl.jaas.config"].some((name) => config.isSetForListener(ADMIN_LISTENER, name));
   const tokens = hasTokens ? tokenRulesOf(values, report) : enabled.includes("OAUTHBEARER") ? inherited : null;
+  const ownAudience = isSetForHttp(config, "sasl.oauthbearer.expected.audience") && { audience: values.saslOauthbearerExpectedAudience };
   const provider = values.saslOauthbearerExpectedIssuer === "" && tokens !== null ? tokens : claimRulesOf(values);
   return {
     mechanisms: enabled.filter((mechanism) => mechanism !== "OAUTHBEARER" || tokens !== null),
     fixedUsers: hasUsers ? fixedUsersOf(config, ADMIN_LISTENER, report) : others.flatMap(({ fixedUsers }) => fixedUsers),
-    tokens: tokens && { ...tokens, ...httpClaimsOf(config, tokens, others) },
+    tokens: tokens && { ...tokens, ...httpClaimsOf(config, tokens, others), ...ownAudience },
     signOn: signOnRulesOf(values, httpClaimsOf(config, provider, others), report),
   };
 }
 
+const isSetForHttp = (config: NodeSettings, name: string): boolean =>
+  [name, `oauthbearer.${name}`].some((one) => config.isSetForListener(ADMIN_LISTENER, one));
+
 /** Without a setting of its own, HTTP reads the groups of an issuer as the Kafka listeners do. A user could otherwise escape a denial. */
 function httpClaimsOf(config: NodeSettings, rules: ClaimRules, others: readonly LoginRules[]): ClaimRules {
   const own = claimRulesOf(config.ofListener(ADMIN_LISTENER, "OAUTHBEARER"));
-  const isSet = (name: string) => [name, `oauthbearer.${name}`].some((one) => config.isSetForListener(ADMIN_LISTENER, one));
   const withGroups = [rules, ...others.map(({ tokens }) => tokens)].find((one) => one?.issuer === rules.issuer && one.groupsClaim !== "");
   return {
     ...rules,
-    userClaim: (isSet("sasl.oauthbearer.sub.claim.name") ? own : rules).userClaim,
-    groupsClaim: (isSet("sasl.oauthbearer.groups.claim.name") ? own : withGroups ?? own).groupsClaim,
+    userClaim: (isSetForHttp(config, "sasl.oauthbearer.sub.claim.name") ? own : rules).userClaim,
+    groupsClaim: (isSetForHttp(config, "sasl.oauthbearer.groups.claim.name") ? own : withGroups ?? own).groupsClaim,
   };
 }
 

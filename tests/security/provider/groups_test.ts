@@ -30,7 +30,7 @@ test("a group in super.users needs the claim of the groups", () => {
 test.each([
   ["", "listener.name.sasl_plaintext.oauthbearer.", "sub"],
   ["listener.name.sasl_plaintext.", "listener.name.admin.", "email"],
-])("HTTP has groups if the provider has the prefix %j, and the claims %j", (ofProvider, ofClaims, userClaim) => {
+])("HTTP has groups and its own audience if the provider has the prefix %j, and the claims %j", (ofProvider, ofClaims, userClaim) => {
   const properties = `
     listeners=SASL_PLAINTEXT://127.0.0.1:9092
     authorizer.class.name=${STANDARD_AUTHORIZER}
@@ -39,11 +39,12 @@ test.each([
     ${ofProvider}sasl.oauthbearer.jwks.endpoint.url=https://id.example/keys
     ${ofProvider}sasl.oauthbearer.expected.issuer=https://id.example
     ${ofProvider}sasl.oauthbearer.expected.audience=kafka
+    listener.name.admin.sasl.oauthbearer.expected.audience=http
     ${ofClaims}sasl.oauthbearer.sub.claim.name=${userClaim}
     ${ofClaims}sasl.oauthbearer.groups.claim.name=roles`;
   const claims = { userClaim, groupsClaim: "roles" };
   const rules = loginRulesOf(new NodeSettings(loadSettings({ properties }).given));
-  expect(rules.get(ADMIN_LISTENER)).toMatchObject({ tokens: claims, signOn: claims });
+  expect(rules.get(ADMIN_LISTENER)).toMatchObject({ tokens: { ...claims, audience: ["http"] }, signOn: claims });
 });
 
 test("groups apply to forwarded requests of Kafka, HTTP and the registry, and to sessions of another node", async () => {

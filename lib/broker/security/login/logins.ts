@@ -139,7 +139,7 @@ export class Logins {
   noteAbout(principal: string): string | null {
     if (principal === ALL_USERS || principal === ANONYMOUS) return null;
     if (principal.endsWith("*")) return `${principal} is no wildcard. Write the full name, or use ${ALL_USERS} for all users.`;
-    if (principal.startsWith(GROUP_PREFIX)) {
+    if (principal.startsWith(GROUP_PREFIX) && principal !== GROUP_PREFIX) {
       if (hasGroups(this.#allRules())) return null;
       return 'ACLs for groups have no effect. They need tokens or single sign-on, and the setting "sasl.oauthbearer.groups.claim.name".';
     }

@@ -19,6 +19,11 @@ const VIEWS = [
   "",
   "topics",
   "topics/orders/records",
+  ...["Columns", "Examples", "Export", "Produce", "Time, offset, partition…"].map((button) => `topics/orders/records > ${button}`),
+  "topics/orders/records?filter=value.total>100 and value.paid",
+  "topics/orders/records?record=0:50 > History of key",
+  "topics/orders/records?record=0:50 > Compare > Next record",
+  "topics/invoices/records",
   "topics/orders/partitions",
   "topics/orders/groups",
   "topics/orders/settings",
@@ -76,7 +81,9 @@ const { values: { all } } = parseArgs({ options: { all: { type: "string" } } });
     });
   if (all === undefined) {
     await demo.fill();
-    await show("topics/orders/records");
+    await show(`topics/orders/records?${new URLSearchParams({ filter: 'value.status != "created" && value.total > 100' })}`);
+    await page.getByRole("cell", { name: "paid" }).nth(1).click();
+    await page.mouse.move(0, 0);
     await page.screenshot({ path: PICTURE });
   } else {
     mkdirSync(all, { recursive: true });

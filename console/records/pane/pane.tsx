@@ -75,7 +75,7 @@ function RecordActions({ topic, record, onSent }: { readonly topic: string; read
         {isComparing ? "Stop comparing" : "Compare"}
       </Button>
       <Button onClick={() => navigate(linkWith(around))}>Neighbours</Button>
-      <Button onClick={() => copy(new URL(linkWith({}), location.href).href)}>Copy link</Button>
+      <Button label="Copy link" title="Copy link" onClick={() => copy(new URL(linkWith({}), location.href).href)}>Link</Button>
       {!record.truncated && may("write", "topic") && <Button onClick={() => setSending(true)}>Send again</Button>}
       {isSending && <ProduceDialog topic={topic} original={record} onSent={onSent} onClose={() => setSending(false)} />}
     </div>

@@ -42,15 +42,15 @@ export function lagCause({ state, members, offsets, points }: Pick<Group, "state
   if (unknown.length > 0) return { kind: "no-leader", partitions: unknown };
   // A partition whose only unread offsets are transaction markers has the age 0.
   if (offsets.every(({ lagMs }) => lagMs === 0)) return { kind: "caught-up" };
+  const stuck = offsets.filter(({ trouble }) => trouble === "stuck");
+  if (stuck.length > 0) return { kind: "stuck", partitions: stuck };
   // Consumers that assign their partitions themselves commit offsets, but are no members.
   if (members.length === 0 && !points.at(-1)?.consumedPerSecond) return { kind: "no-members" };
   if (isRebalancing(state)) return { kind: "rebalancing" };
   const late = offsets.filter(({ lagMs, trouble }) => trouble !== null || lagMs === null || lagMs >= LATE_MS);
   if (late.length === 0) return { kind: "keeping-up" };
-  const blocked = late.filter(({ committedOffset, lastStableOffset }) => Number(committedOffset) === lastStableOffset);
+  const blocked = late.filter((row) => (row.unreadOffset ?? Number(row.committedOffset)) === row.lastStableOffset);
   if (blocked.length > 0) return { kind: "open-transaction", partitions: blocked };
-  const stuck = late.filter(({ trouble }) => trouble === "stuck");
-  if (stuck.length > 0) return { kind: "stuck", partitions: stuck };
   const owners = ownersOf(members);
   if (owners.size > 0 && late.every((row) => !owners.has(partitionName(row)))) return { kind: "unassigned", partitions: late };
   if (late.length * 3 <= offsets.length) return { kind: "few-partitions", partitions: late };

@@ -12,7 +12,18 @@ export function Verdict({ group }: { readonly group: Group }) {
   return (
     <Notice tone={tone}>
       <strong>{headline}.</strong> {advice}
+      <Uncommitted group={group} />
     </Notice>
+  );
+}
+
+/** The broker does not know where a member reads before its first commit. */
+function Uncommitted({ group: { members, offsets } }: { readonly group: Group }) {
+  const committed = new Set(offsets.map(partitionName));
+  const names = [...ownersOf(members).keys()].filter((name) => !committed.has(name));
+  if (names.length === 0) return null;
+  return (
+    <p>The lag in {firstOf(names)} is unknown: a member has got no record there, never commits, or is stuck before its first commit.</p>
   );
 }
 
@@ -52,7 +63,7 @@ function explain(group: Group): readonly [Tone, string, ComponentChildren] {
     case "no-offsets":
       return ["neutral", "No committed offsets", "The lag appears when a consumer commits an offset."];
     case "caught-up":
-      return ["good", "Up to date", "The group has read all records."];
+      return ["good", "Up to date", "No records follow the committed offsets."];
     case "keeping-up":
       return ["good", "Keeping up", "All unread records are only seconds old. Consumers commit at intervals, so a small lag is normal."];
     case "no-leader": {
@@ -96,7 +107,7 @@ function explain(group: Group): readonly [Tone, string, ComponentChildren] {
 
 const REBALANCING = "Partitions pause while they move between members. If this lasts, look for consumers that restart or exceed " +
   "max.poll.interval.ms.";
-const STUCK = "A consumer runs, but commits no progress. The cause is usually its oldest unread record, or one soon after it.";
+const STUCK = "A consumer hangs or keeps restarting. The cause is usually its oldest unread record, or one soon after it.";
 const NO_PROGRESS = "They are connected, but stuck or paused.";
 const UNASSIGNED = "Subscribe to the topic again, or delete its offsets if the group no longer needs it.";
 const FEW_PARTITIONS = "The other partitions have no backlog. A consumer is stuck on a record, or frequent keys overload it.";

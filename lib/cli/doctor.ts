@@ -17,7 +17,8 @@ export const doctorCommand = (commands: CommandTable) =>
 A node that is still starting answers only with --local or --url.
 Run it where your clients run: it also checks the advertised addresses from this machine.
 
-The exit code is 0 if nothing is wrong, 1 if there are errors or warnings, and 69 if no node answers.`,
+The exit code is 0 if nothing is wrong, 1 if there are errors or warnings, and 69 if no node answers.
+Groups that are stuck or far behind are listed, but do not change the exit code.`,
     connects: true,
     timeout: "15s",
     json: "nodes (those that have answered), findings (id, severity, nodes, problem, impact, fixes), notes",
@@ -47,7 +48,8 @@ The exit code is 0 if nothing is wrong, 1 if there are errors or warnings, and 6
         () => [...findings.map((one) => findingText(out, one)), summary(nodes, findings)].join("\n"),
       );
       if (!out.isJson) { for (const note of notes) out.note(`Note: ${visible(note)}`); }
-      if (findings.length > 0) throw new CheckFailed();
+      // One forgotten group must not block a script that waits for a healthy cluster.
+      if (findings.some(({ id }) => id !== "groups-stuck" && id !== "groups-far-behind")) throw new CheckFailed();
     },
   });
 

@@ -214,7 +214,7 @@ const identity = [
   list(
     "lag.ignored.groups",
     [],
-    "Groups that are never reported as stuck or far behind, such as nightly jobs. A final `*` matches any end",
+    "Groups that are never reported as stuck or far behind, such as nightly jobs. A `*` matches any text",
     { ...live, ...own },
   ),
   flag("schema.registry.enable", false, "Whether this node serves the schema registry", { ...own, flag: "schema-registry" }),

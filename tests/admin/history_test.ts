@@ -77,7 +77,7 @@ test("History samples at multiples of the step, keeps one hour, and keeps no pro
   const history = new History({
     io: { clock: { wall: () => now, mono: () => now }, timers: { after }, deadlines: { in: () => ({}) } },
     storage: { logs: () => [], usage: async () => ({ usableBytes: 1, totalBytes: 2 }) },
-    groups: { listLoaded: () => [] },
+    groups: { listLoaded: () => [], onRebalanced: () => ({ cancel() {} }) },
     traffic: new Traffic(),
   } as never);
   history.start({ router: { counts: () => ["Produce", "Fetch"].map((name) => ({ name, seconds: { cumulative: [0] } })) } } as never);

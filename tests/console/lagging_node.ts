@@ -29,11 +29,12 @@ export async function startLaggingNode() {
     commit: (group: string, offset: number) =>
       call("POST", `/groups/${group}/offsets/reset?confirm=true`, { to: { kind: "offset", offset }, topics: [{ topic: "tea" }] }),
     /** Starts a member that never commits. */
-    async join(groupId: string): Promise<void> {
+    async join(groupId: string) {
       const options = { groupId, clientId: "kettle", autoOffsetReset: "earliest", autoCommitIntervalMs: null } as const;
       const consumer = stack.use(await Consumer.connect({ bootstrapServers: cluster.bootstrapServers, ...options }));
       consumer.subscribe(["tea"]);
       while ((await consumer.poll(1_000)).length === 0);
+      return consumer;
     },
     async passMinutes(minutes: number): Promise<void> {
       await cluster.node(1).history.sample();

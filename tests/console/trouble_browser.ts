@@ -21,6 +21,9 @@ test("a user sees a stuck group on the overview, follows it to its record, and r
   await page.getByRole("row", { name: /new tea Stable \w+ 1 Unknown/ }).waitFor();
   expect(await page.locator("td .badge").allTextContents()).toEqual(["Stuck", "Far behind", "Stable", "No members"]);
   expect(await page.locator(".badge.good").count()).toBe(0);
+  await open(page, "new");
+  await page.getByText("The lag in tea:0 is unknown").waitFor();
+  await page.goBack();
   await open(page, "brewing");
   await page.getByText("Stuck on a record.").waitFor();
   await open(page, "offset 1 of tea:0");

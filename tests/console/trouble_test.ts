@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { isIgnored, type Progress, progressAfter, type Trouble, troubleOf } from "../../lib/admin/lag/trouble.ts";
 import { Producer } from "../../mod.ts";
+import { runWith } from "../cli/fake.ts";
 import { startLaggingNode } from "./lagging_node.ts";
 
 type Seen = readonly [atMs: number, offset: number, endOffset: number, lagMs: number | null, isAssigned?: boolean];
@@ -22,13 +23,15 @@ test.each<[string, Trouble | null, Seen[]]>([
 ])("troubleOf() judges %s as %s", (_, expected, seen) => {
   let progress: Progress | undefined;
   for (const [atMs, offset, endOffset, lagMs, isAssigned = true] of seen) {
-    progress = progressAfter(progress, { atMs, offset, endOffset, lagMs, isAssigned });
+    progress = progressAfter(progress, { atMs, offset, endOffset, lagMs, isAssigned, hasStarted: false, isInTransaction: false });
   }
   expect(troubleOf(progress!, { lagStuckMs: 2, lagBehindMs: 15 })).toBe(expected);
 });
 
-test("isIgnored() matches whole ids, and prefixes only with a star", () => {
+test("isIgnored() matches whole ids, and any text only with a star", () => {
   expect(["a", "ab", "bc"].map((id) => isIgnored(id, ["a", "b*"]))).toEqual([true, false, true]);
+  const ids = ["a-nightly", "a-nightly-2", "x-1-2-y", "x--y", "ax-1-2-y"];
+  expect(ids.filter((id) => isIgnored(id, ["*-nightly", "x-*-*-y"]))).toEqual(["a-nightly", "x-1-2-y"]);
 });
 
 test("the list and the diagnosis skip aborted records and markers, and name the record after them", async () => {
@@ -53,6 +56,33 @@ test("the list and the diagnosis skip aborted records and markers, and name the 
   await node.passMinutes(3);
   expect(await troubled()).toMatchObject([{ groupId: "b", trouble: { kind: "stuck", topic: "tea", partition: 0, offset: 4 } }]);
   expect(await findings()).toMatchObject([{ id: "groups-stuck", problem: "1 group (b) is stuck" }]);
+  const doctor = await runWith({ isReal: true }, "doctor", "--bootstrap", String(node.cluster.bootstrapServers));
+  expect(doctor).toMatchObject({ code: 0, out: expect.stringContaining("[groups-stuck]") });
+});
+
+test("a consumer that crashes between the samples is stuck, until it stays away", async () => {
+  await using node = await startLaggingNode();
+  const trouble = async () => (await node.call("GET", "/groups/b/offsets")).offsets[0].trouble;
+  await node.commit("b", 1);
+  for (const expected of ["far-behind", "far-behind", "stuck"]) {
+    await node.passMinutes(3);
+    await (await node.join("b")).close();
+    expect(await trouble()).toBe(expected);
+  }
+  await node.passMinutes(7);
+  expect(await trouble()).toBe("far-behind");
+});
+
+test("a member that waits for an open transaction is not stuck", async () => {
+  await using node = await startLaggingNode();
+  const options = { bootstrapServers: node.cluster.bootstrapServers, transactionalId: "t", transactionTimeoutMs: 600_000 };
+  await using producer = await Producer.connect(options);
+  await (await node.join("b")).commit();
+  await producer.transaction(async (transaction) => {
+    await transaction.send({ topic: "tea", value: "steeping" });
+    await node.passMinutes(3);
+    expect((await node.call("GET", "/groups/b/offsets")).offsets).toMatchObject([{ unreadOffset: 2, trouble: null }]);
+  });
 });
 
 test("a busy group with many partitions does not hide the age of a group that stands still", async () => {

@@ -9,7 +9,7 @@ const ID_LENGTH_MAX = 200;
 const TEXTS = {
   "stuck": {
     state: "stuck",
-    impact: "A consumer runs, but does not get past a record. All later records of that partition wait",
+    impact: "A consumer hangs or crashes at a record. All later records of that partition wait",
     action: "Find the consumer, and check its log",
     setting: "lag.stuck.ms",
   },

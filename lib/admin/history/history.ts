@@ -3,7 +3,7 @@
  * must not import large libraries. Source: docs/decisions/54_history.md.
  */
 import type { KafkaServer, Traffic } from "../../broker/mod.ts";
-import { stopIfBroken, type Timer } from "../../io/mod.ts";
+import { nextTurn, stopIfBroken, type Timer } from "../../io/mod.ts";
 import type { RegistryServices } from "../../registry/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
@@ -25,7 +25,7 @@ export class History {
   /** Oldest first. The last step is still counting. */
   readonly #topicSteps: { readonly beganAt: number; readonly produced: ReturnType<Traffic["countByTopic"]> }[] = [];
   /** Null unless the history is recording. */
-  #recording: { readonly server: KafkaServer; totals: Counts; timer: Timer } | null = null;
+  #recording: { readonly server: KafkaServer; totals: Counts; timer: Timer; readonly rebalances: { cancel(): void } } | null = null;
 
   constructor(services: RegistryServices) {
     this.services = services;
@@ -36,12 +36,18 @@ export class History {
   }
 
   start(server: KafkaServer): void {
-    this.#recording = { server, totals: this.#totals(server), timer: this.#schedule() };
+    const rebalances = this.services.groups.onRebalanced(async ({ groupId }) => {
+      // The coordinator must not be called while it calls its listeners.
+      await nextTurn(this.services.io);
+      this.lags.noteRebalance(groupId);
+    });
+    this.#recording = { server, totals: this.#totals(server), timer: this.#schedule(), rebalances };
     this.#beginTopicStep();
   }
 
   stop(): void {
     this.#recording?.timer.cancel();
+    this.#recording?.rebalances.cancel();
     this.#recording = null;
   }
 

@@ -48,6 +48,8 @@ export class LagHistory {
   readonly #series = new Map<string, Series>();
   /** By group and partition. Has only the groups of the latest sample. */
   #progress = new Map<string, ReadonlyMap<string, Progress>>();
+  /** By group: the partitions that members have got in a rebalance since the latest sample. */
+  readonly #started = new Map<string, ReadonlySet<string>>();
   #stepsToSkip = 0;
 
   constructor(sources: LagSources) {
@@ -69,6 +71,12 @@ export class LagHistory {
     const { settings } = this.#sources.services;
     const progress = this.#progressOf(groupId, isIgnored(groupId, settings.lagIgnoredGroups) ? [] : rows);
     return rows.map(keyOf).map((key) => progress.has(key) ? troubleOf(progress.get(key)!, settings) : null);
+  }
+
+  /** Call this after each rebalance. */
+  noteRebalance(groupId: string): void {
+    if (!this.#progress.has(groupId) || this.#started.get(groupId)?.size) return;
+    this.#started.set(groupId, this.#assignedIn(groupId));
   }
 
   /** Call this once per step. */
@@ -100,21 +108,27 @@ export class LagHistory {
       await pace(positions[at]!.length);
     }
     this.#progress = progress;
+    this.#started.clear();
+  }
+
+  #assignedIn(groupId: string): ReadonlySet<string> {
+    const topics = localGroup(this.#sources.services, groupId)?.members.flatMap(({ assignment }) => assignment ?? []) ?? [];
+    return new Set(topics.flatMap(({ topic, partitions }) => partitions.map((partition) => keyOf({ topic, partition }))));
   }
 
   /** Omits partitions without a leader, because no consumer can advance in them. */
   #progressOf(groupId: string, rows: readonly Position[]): ReadonlyMap<string, Progress> {
     const { services } = this.#sources;
     const atMs = services.io.clock.wall();
-    const assignments = localGroup(services, groupId)?.members.flatMap(({ assignment }) => assignment ?? []) ?? [];
-    const assigned = new Set(assignments.flatMap(({ topic, partitions }) => partitions.map((partition) => keyOf({ topic, partition }))));
+    const assigned = this.#assignedIn(groupId);
     const earlier = this.#progress.get(groupId);
     const progress = new Map<string, Progress>();
     for (const row of rows) {
-      const { committed, endOffset, lagMs } = row;
+      const { committed, endOffset, lagMs, isInTransaction = false } = row;
       if (endOffset === null) continue;
       const key = keyOf(row);
-      const now = { atMs, offset: toNumberOrInfinity(committed.offset), endOffset, lagMs, isAssigned: assigned.has(key) };
+      const member = { isAssigned: assigned.has(key), hasStarted: this.#started.get(groupId)?.has(key) ?? false };
+      const now = { atMs, offset: toNumberOrInfinity(committed.offset), endOffset, lagMs, isInTransaction, ...member };
       progress.set(key, progressAfter(earlier?.get(key), now));
     }
     return progress;

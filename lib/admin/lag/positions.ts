@@ -20,6 +20,8 @@ export interface Position extends PartitionLag {
   readonly lagMs: number | null;
   /** Offset of that record. Markers and removed records may lie between the committed offset and this one. */
   readonly unreadOffset: number | null;
+  /** Whether an open transaction hides that record from `read_committed`. */
+  readonly isInTransaction?: boolean;
 }
 
 export interface LagSources {
@@ -100,8 +102,8 @@ export async function positionsOf(
   const ranges = behind.map(({ topic, partition, committed, startOffset, endOffset }) => (
     { topic, partition, from: Math.max(startOffset!, toNumberOrInfinity(committed.offset)), end: endOffset!, skipsAborted: true as const }
   ));
-  for (const [at, { ageMs, offset }] of (await recordTimes.ages(ranges, readsMax, call.deadline)).entries()) {
-    Object.assign(behind[at]!, { lagMs: ageMs, unreadOffset: offset });
+  for (const [at, { ageMs, offset, isInTransaction }] of (await recordTimes.ages(ranges, readsMax, call.deadline)).entries()) {
+    Object.assign(behind[at]!, { lagMs: ageMs, unreadOffset: offset, isInTransaction });
   }
   return all;
 }

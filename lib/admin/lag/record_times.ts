@@ -80,8 +80,8 @@ export class RecordTimes {
     }));
     const now = clock.wall();
     return keys.map((key) => {
-      const { offset = null, timestamp = -1 } = (key === null ? NO_RECORD : times.get(key)) ?? {};
-      return { offset, ageMs: timestamp < 0 ? null : Math.max(0, Math.round(now - timestamp)) };
+      const { offset = null, timestamp = -1, isInTransaction = false } = (key === null ? NO_RECORD : times.get(key)) ?? {};
+      return { offset, isInTransaction, ageMs: timestamp < 0 ? null : Math.max(0, Math.round(now - timestamp)) };
     });
   }
 

@@ -6,7 +6,7 @@ import type { History } from "../../history/history.ts";
 import { localGroup } from "../../lag/members.ts";
 import { offsetsOfGroups, oldestMs, pacer, type Position, positionsOf } from "../../lag/positions.ts";
 import { figuresOf, queueStates, queueTopics, unfinishedIn } from "../../lag/queues.ts";
-import { TROUBLES } from "../../lag/trouble.ts";
+import { isIgnored, TROUBLES } from "../../lag/trouble.ts";
 import { onGroup, visibleTopic } from "../access.ts";
 import { missingNodes, NodeQuery } from "../every_node.ts";
 import { coveredShards, coversAllShards } from "../groups/committed.ts";
@@ -175,11 +175,12 @@ async function localLags(node: History, wanted: Wanted, call: Call) {
 }
 
 /** Returns the first wanted groups that this node coordinates, with their committed offsets. */
-async function localGroups(services: Services, { topic, after, limit }: Wanted, call: Call) {
+async function localGroups(services: Services, { topic, troubled, after, limit }: Wanted, call: Call) {
   const { authorizer, groups } = services;
   const isVisible = visibleTopic(authorizer, call.caller);
   const listed = groups.listLoaded()
     .filter(({ groupId }) => groupId > after && authorizer.allowsQuietly(call.caller, "describe", "group", groupId))
+    .filter(({ groupId }) => !troubled || !isIgnored(groupId, services.settings.lagIgnoredGroups))
     .sort((a, b) => a.groupId < b.groupId ? -1 : 1).slice(0, topic === null ? limit : undefined);
   const committed = await offsetsOfGroups(services, listed.map(({ groupId }) => groupId), call);
   const pace = pacer(services);

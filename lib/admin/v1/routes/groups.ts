@@ -46,7 +46,8 @@ export const lagMs = field(
   1500,
 );
 
-export const TROUBLE_TEXT = "`stuck`: a member has not advanced for `lag.stuck.ms`. `far-behind`: a record is unread for `lag.behind.ms`";
+export const TROUBLE_TEXT =
+  "`stuck`: members have hung or restarted at one offset for `lag.stuck.ms`. `far-behind`: a record is unread for `lag.behind.ms`";
 
 export const Group = z.object({
   groupId,

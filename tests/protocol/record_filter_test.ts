@@ -68,6 +68,10 @@ test.each([["42", 'value == 42 && value == "42"'], ["tea", 'value == "tea"'], ['
   async (value, filter) => expect([await resultOf(filter, value), await resultOf(filter, null)]).toEqual([true, false]),
 );
 
+test("a text that is a number by chance still matches as text", async () => {
+  expect(await resultOf('value.startsWith("12") && value.matches("e4$") && "12e4" == value', "12e4")).toBe(true);
+});
+
 test("a filter finds each field by the JSON of its name and value", async () => {
   const text = fc.string({ unit: "binary" });
   const json = fc.oneof(fc.oneof(text, fc.double(), fc.boolean()).map((value) => JSON.stringify(value)), fc.bigInt().map(String));

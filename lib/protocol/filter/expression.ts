@@ -27,6 +27,7 @@ const SUGGESTIONS_MAX = 100;
 const MACROS: ReadonlySet<string> = new Set(["exists", "all", "exists_one", "filter", "map"]);
 /** Extensions of the library that are not part of CEL, and whose cost is not counted. */
 const UNSUPPORTED: ReadonlySet<string> = new Set(["bind", "join", "json"]);
+const TEXT_TESTS: ReadonlySet<string> = new Set(["startsWith", "endsWith", "contains"]);
 const FAILED = new Failure("The warning of the part has the reason");
 const NO_RECORD: FilteredRecord = { partition: 0, offset: 0, timestamp: 0, key: null, value: null, headers: [] };
 
@@ -216,9 +217,10 @@ class Expression {
   /** Values of different types are unequal in CEL, but such a comparison is usually a mistake. */
   #equality(node: NodeOf<"==" | "!=" | "in">): Evaluate {
     const compare = this.#operations.operator(node.op);
-    const part = this.#partOf(node.args[0]);
+    const operands = node.op !== "in" && this.#partOf(node.args[1]) !== null ? node.args.toReversed() : node.args;
+    const part = this.#partOf(operands[0]!);
     const outcomes = this.#newOutcomes();
-    return this.#apply(node, node.args, (scope, [left, b]) => {
+    return this.#apply(node, operands, (scope, [left, b]) => {
       // The ends of a list stand for its items.
       const other = node.op !== "in" ? b : Array.isArray(b) && kindOf(b[0]) === kindOf(b.at(-1)) ? b[0] ?? null : null;
       // The key 42 is JSON, but may be meant as text.
@@ -233,13 +235,14 @@ class Expression {
     const [name] = node.args;
     const [first, second, ...rest] = operands;
     if (UNSUPPORTED.has(name)) throw invalidExpression(`Filters do not support ${name}()`, node);
-    if (name === "matches" && second !== undefined) return this.#apply(node, [first!], this.#matching(second));
+    if (name === "matches" && second !== undefined) return this.#apply(node, [first!], this.#onText(first!, this.#matching(second)));
     if (MACROS.has(name)) {
       if (second?.op !== "id" || rest.length === 0) throw invalidExpression(`Name the item first, as in list.${name}(x, x > 1)`, node);
       return this.#macro(name, first!, second.args, rest);
     }
     if (name !== "has") {
-      return this.#apply(node, operands, this.#operations.function(name, operands.length, node.op === "rcall"));
+      const operation = this.#operations.function(name, operands.length, node.op === "rcall");
+      return this.#apply(node, operands, first && TEXT_TESTS.has(name) ? this.#onText(first, operation) : operation);
     }
     if (first?.op !== "." && first?.op !== "[]") throw invalidExpression("Name a field, as in has(value.name)", node);
     const field = this.#field(first, true);
@@ -247,6 +250,13 @@ class Expression {
       const value = field(scope);
       return value instanceof Failure ? value !== FAILED && value : true;
     };
+  }
+
+  /** Gives an operation the text of a key or value that is also JSON. Among hexadecimal keys, 1234 and 12e4 are numbers by chance. */
+  #onText(receiver: ASTNode, operation: Operation): Operation {
+    const part = this.#partOf(receiver);
+    if (part === null) return operation;
+    return (scope, [content, ...rest]) => operation(scope, [typeof content === "string" ? content : scope.text(part), ...rest]);
   }
 
   #matching(node: ASTNode): Operation {

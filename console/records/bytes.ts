@@ -47,8 +47,8 @@ export const hexOf = (payload: Payload): string => Array.from(bytesOf(payload), 
 const LINE_BYTES = 8;
 
 /** Returns lines with the position, a few bytes and their ASCII characters. */
-export function hexDump(payload: Payload): string {
-  const bytes = bytesOf(payload);
+export function hexDump(payload: Payload, bytesMax: number): string {
+  const bytes = bytesOf(payload).subarray(0, bytesMax);
   return Array.from({ length: Math.ceil(bytes.length / LINE_BYTES) }, (_, line) => {
     const row = [...bytes.subarray(LINE_BYTES * line, LINE_BYTES * (line + 1))];
     const ascii = String.fromCharCode(...row.map((byte) => byte >= 0x20 && byte < 0x7f ? byte : 0x2e));

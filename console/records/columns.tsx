@@ -52,12 +52,14 @@ export const SIZE_COLUMN: RecordColumn = {
 const widthOf = (length: number): number => Math.ceil(length * CHARACTER_PX + PADDING_PX);
 const searchedText = (): string => param("mode") === "" ? param("q").trim() : "";
 
-/** Returns the chosen columns. A search for a text adds the value if they do not show a match in it. */
+/** Returns the chosen columns. Adds the value if they hide the searched text, or were proposed for another kind of records. */
 export function fieldColumns({ paths, sample }: ColumnChoice, records: readonly ShownRecord[]): RecordColumn[] {
   const first = records.slice(0, sample.length);
   const hasMatch = (record: ShownRecord, path: Path) => fieldAt(record, path)?.text.includes(searchedText());
   const hidesMatch = (record: ShownRecord) => hasMatch(record, ["value"]) && !paths.some((path) => hasMatch(record, path));
-  const shown = searchedText() !== "" && first.some(hidesMatch) ? [...paths, ["value"]] : paths;
+  const isBlank = (record: ShownRecord) => !paths.some((path) => path[0] === "value" && fieldAt(record, path));
+  const isUnfit = param("columns") === "" && first.length > 0 && first.every(isBlank);
+  const shown = isUnfit || searchedText() !== "" && first.some(hidesMatch) ? [...paths, ["value"]] : paths;
   const ofValue = shown.find((path) => pathText(path) === "value") ?? shown.find(([root]) => root === "value");
   return shown.map((path) => {
     // A tombstone or a damaged record must not look like an empty row.

@@ -4,6 +4,9 @@ import type { ShownRecord } from "./bytes.ts";
 import type { Change } from "./fields/changes.ts";
 import { jsonOf } from "./fields/field.ts";
 
+/** Length of the text that is shown at once. The layout of a megabyte can freeze the page. */
+export const SHOWN_LENGTH = 16 * 1024;
+
 export const isMarked = ({ transaction }: ShownRecord): boolean => transaction === "aborted" || transaction === "open";
 
 export function TransactionMark({ record }: { readonly record: ShownRecord }) {

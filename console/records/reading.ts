@@ -19,14 +19,14 @@ const SILENCE_MS = 20_000;
 
 export type Note = Responses.FoundRecords["skipped"][number];
 
-export type Found = Pick<Responses.FoundRecords, "records" | "unavailable" | "skipped">;
+export type Found = Responses.FoundRecords;
 
 interface Progress extends Pick<Responses.SearchPage, "searchedOffsets" | "remainingOffsets"> {
   /** Undefined before the first page, and null after the last one. */
   readonly cursor: string | null | undefined;
 }
 
-const NOTHING: Found = { records: [], unavailable: [], skipped: [] };
+const NOTHING: Found = { records: [], unavailable: [], skipped: [], warnings: [] };
 const pause = () => new Promise((resolve) => setTimeout(resolve, RETRY_MS));
 
 export type Search = ReturnType<typeof useSearch>;
@@ -51,6 +51,7 @@ export function useSearch(topic: string, query: Query, generation: unknown) {
         ...page,
         records: [...state.records, ...page.records],
         skipped: [...state.skipped, ...page.skipped].slice(0, NOTES_MAX),
+        warnings: [...new Set([...state.warnings, ...page.warnings])].slice(0, NOTES_MAX),
         searchedOffsets: state.searchedOffsets + page.searchedOffsets,
       }), (error: Error) => error instanceof ApiError && error.status === 429 ? pause().then(() => ({})) : { error })
       .then((change) => signal.aborted || setState({ ...state, ...change }));
@@ -85,7 +86,7 @@ export function useTail(topic: string, query: Query, mode: string): TailState {
     if (!isOn) return;
     const attempt = new AbortController();
     const { signal } = attempt;
-    const add = (id: string, { records, unavailable, skipped }: Found) => {
+    const add = (id: string, { records, unavailable, skipped, warnings }: Found) => {
       cursor.current = id;
       setState((old) => ({
         key,
@@ -93,6 +94,7 @@ export function useTail(topic: string, query: Query, mode: string): TailState {
         unavailable,
         records: [...records.toReversed(), ...old.records].slice(0, TAIL_RECORDS_MAX),
         skipped: [...skipped, ...old.skipped].slice(0, NOTES_MAX),
+        warnings: [...old.warnings, ...warnings].slice(0, NOTES_MAX),
       }));
     };
     const run = async () => {
@@ -150,8 +152,9 @@ export function useOutcomes(topic: string, query: Query, listed: readonly ShownR
         query: { ...query, ...AS_BYTES, ...range },
         signal,
       });
-      for (const record of page.records) {
-        if (record.transaction !== "open" && byOffset.has(record.offset)) ended.set(byOffset.get(record.offset)!, record);
+      for (const { offset, transaction } of page.records) {
+        const record = byOffset.get(offset);
+        if (record && transaction !== "open") ended.set(record, { ...record, transaction });
       }
     }
   };
@@ -164,9 +167,11 @@ export function useRecord(topic: string, id: string, records: readonly ShownReco
   const listed = records.find((record) => idOf(record) === id);
   const complete = listed && isComplete(listed) ? listed : undefined;
   const [partition = NaN, offset = NaN] = id.split(":").map(Number);
-  const keys = [topic, id, ...Object.values(decoderQuery(topic)), listed?.transaction === "open"];
+  const keys = [topic, id, ...Object.values(decoderQuery(topic))];
   const loaded = useData(async (signal) => complete ?? await loadRecord(topic, partition, offset, signal), keys, null);
-  return complete ? { data: complete, error: undefined } : loaded;
+  // The list may not have the record, for example when a tail has moved on.
+  const current = useOutcomes(topic, {}, loaded.data ? [loaded.data] : []);
+  return complete ? { data: complete, error: undefined } : { data: current.records[0], error: loaded.error ?? current.error };
 }
 
 /** Returns a record with up to 1 MiB of its key and value. */

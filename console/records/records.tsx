@@ -31,6 +31,8 @@ import { type Note, type Search, SEARCH_RECORDS_MAX, TAIL_RECORDS_MAX, useOutcom
 import { type ColumnChoice, decoderQuery, useChoicesInUrl, useColumnChoice } from "./view.ts";
 import "./records.css";
 
+const WARNINGS_MAX = 3;
+
 export function Records(
   { topic }: { readonly topic: { readonly name: string; readonly partitionCount: number; readonly internal: boolean } },
 ) {
@@ -39,6 +41,7 @@ export function Records(
   const listing = useListing(name);
   const { records, search, tail, live, isTailFull, outcomeError, reload } = listing;
   const columns = useColumnChoice(name, records);
+  const warnings = [...new Set([...search.warnings, ...tail.warnings])].slice(0, WARNINGS_MAX);
   return (
     <div class="stack records">
       <Filters partitionCount={topic.partitionCount} isLive={live !== ""} sample={columns.sample} />
@@ -73,6 +76,9 @@ export function Records(
       {outcomeError && <Notice tone="warning">The mark "Uncommitted" may be outdated. {outcomeError.message}</Notice>}
       <Notes title="Some partitions cannot be read now." notes={tail.hasBegun ? tail.unavailable : search.unavailable} />
       <Notes title="Some records were not searched." notes={[...tail.skipped, ...search.skipped]} />
+      {warnings.length > 0 && (
+        <Notice tone={records.length > 0 ? "accent" : "warning"}>{warnings.map((text) => <div key={text}>{text}</div>)}</Notice>
+      )}
       <ListAndPane topic={name} listing={listing} columns={columns} />
     </div>
   );

@@ -57,18 +57,18 @@ test("a search and a tail warn only once about a misspelled field", async () => 
   const filter = "filter=value.totl>1||true";
   const events = eventsOf(await fetch(`${base}/typo/tail?${filter}`));
   await events.next();
-  const skipped = [];
+  const warnings = [];
   for (const partition of [0, 1]) {
     await broker.produce("typo", [{ partition, value: '{"total":2}' }]);
     for (let hasRecord = false; !hasRecord;) {
       const { data } = (await events.next()).value!;
-      skipped.push(...data.skipped);
+      warnings.push(...data.warnings);
       hasRecord = data.records.length > 0;
     }
   }
   await events.return();
-  expect(skipped).toEqual([{ partition: 0, detail: 'Records without value.totl do not match: did you mean "total"?' }]);
-  expect((await pagesOf(`${base}/typo/records?${filter}`))[0]!.skipped).toEqual(skipped);
+  expect(warnings).toEqual(['Records without value.totl do not match: did you mean "total"?']);
+  expect((await pagesOf(`${base}/typo/records?${filter}`))[0]).toMatchObject({ warnings, skipped: [] });
 });
 
 test("a search finds an exact binary key, and filters the output of decoders", async () => {
@@ -81,7 +81,10 @@ test("a search finds an exact binary key, and filters the output of decoders", a
   const decoders = "keyDecoder=int16&valueDecoder=msgpack";
   const search = async (query: string) => {
     const pages = await pagesOf(`${base}/binary/records?${decoders}&${query}`);
-    return [...pages.flatMap(({ records }) => records.map(({ offset }) => offset)), ...pages.flatMap(({ skipped }) => skipped)];
+    return [
+      ...pages.flatMap(({ records }) => records.map(({ offset }) => offset)),
+      ...pages.flatMap(({ skipped, warnings }) => [...skipped, ...warnings]),
+    ];
   };
   expect(await search("key=%2B/8=&filter=key==-1025")).toEqual([3, 0]);
   expect(await search("key=")).toEqual([4]);

@@ -56,6 +56,12 @@ test("fieldAt() treats invalid and very deep JSON as text", () => {
   }
 });
 
+test("fieldAt() reads JSON with a byte order mark or a control character, as filters do", async () => {
+  for (const json of ['\ufeff{"a":1}', '{"a":1,"b":"it\u0092s"}']) {
+    expect([fieldAt(record(json), ["value", "a"])?.text, await matches("value.a == 1", json)]).toEqual(["1", true]);
+  }
+});
+
 test("fieldAt() finds the fields before a cut, and never takes a part of a value for all of it", () => {
   const json = '{"a":1,"b":{"c":[-123.5e3,true,"x\\u00e9\\"é"]},"d":null}';
   for (let length = '{"a":1,'.length; length < json.length; length++) {
@@ -75,6 +81,19 @@ test("proposeColumns() passes over constants, long ids, times and copies of the 
   });
   expect(proposed((n) => record(event(n), { key: payload(`A-${n}`) })))
     .toEqual(["key", "value.data.status", "value.data.total", "value.data.customer.id", "value.data.customer.vip"]);
+});
+
+test("proposeColumns() shows a long type of event, and passes over fields that rarely change", () => {
+  const event = (n: number) => ({ type: `com.example.shop.order.step${n % 3}`, isTest: n === 7, a: n % 2, b: n % 4, c: n % 5, d: n });
+  expect(proposed((n) => record(event(n)))).toEqual(["value.type", "value.a", "value.b", "value.c"]);
+});
+
+test("proposeColumns() shows the id and the new row of a change from Debezium", () => {
+  const wrapped = (payload: object) => JSON.stringify({ schema: { type: "struct" }, payload });
+  const row = (id: number) => ({ id, name: `n${id}`, email: `user${id}@example.com`, age: id % 50 });
+  const change = (n: number) => ({ before: row(n + 1), after: row(n), source: { txId: n >> 1, lsn: 80 * n }, op: "cu"[n % 2] });
+  expect(proposed((n) => record(wrapped(change(n)), { key: payload(wrapped({ id: n })) })))
+    .toEqual(["key.payload.id", ...["after.name", "after.email", "after.age", "op"].map((name) => `value.payload.${name}`)]);
 });
 
 test("proposeColumns() shows the whole value if most records have no field that differs", () => {

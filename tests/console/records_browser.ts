@@ -70,6 +70,9 @@ test("a user finds one order, reads it exactly, exports it and sends it again", 
   await page.getByText('"id": 9007199254740993').waitFor();
   await page.getByText("000000  ff 00 01").waitFor();
   await checkView(page, "record");
+  await page.getByRole("group", { name: "Format of the value" }).getByText("Text").click();
+  await click(page, "Show more");
+  await pane(page).getByText('long "}').waitFor();
   await click(page, "Send again");
   await page.getByRole("dialog").getByLabel("Topic").fill("shop-retry");
   await checkView(page, "send-again");
@@ -90,7 +93,7 @@ test("a user finds the large paid orders of a customer, and sees how one of them
   await ask(cluster, 1, "POST", "/topics/order-events/records", { records });
   for (const [, filter] of FILTER_EXAMPLES) {
     const { body } = await ask(cluster, 1, "GET", `/topics/order-events/records?${new URLSearchParams({ filter })}`);
-    expect({ filter, ...body }).toMatchObject({ filter, skipped: [] });
+    expect({ filter, ...body }).toMatchObject({ filter, skipped: [], warnings: [] });
   }
   const url = `${consoleUrl(cluster)}#/topics/order-events/records`;
   await using page = await openConsole(url);
@@ -127,6 +130,7 @@ test("a user finds the large paid orders of a customer, and sees how one of them
   await click(page, "Add column");
   await page.keyboard.press("Escape");
   await pane(page).waitFor({ state: "detached" });
+  await page.locator("tbody tr:first-child a:focus").waitFor();
   await click(page, "Columns");
   await field(page, "value.customer.city").uncheck();
   await checkView(page, "columns");
@@ -151,6 +155,11 @@ test("records of aborted and open transactions are marked, until the commit", as
     await page.getByRole("row", { name: "Aborted k mistake" }).waitFor();
     await page.getByRole("row", { name: "Uncommitted k entry" }).click();
     await pane(page).getByText("only if its transaction commits").waitFor();
+    // The open record leaves the list, and another uncommitted one stays.
+    await transaction.send({ topic: "ledger", key: "k", value: "other" });
+    await filterBy(page, 'value != "entry"');
+    await page.getByRole("row", { name: "k entry" }).waitFor({ state: "detached" });
+    await page.getByRole("row", { name: "Uncommitted k other" }).waitFor();
   });
   await page.getByText("Uncommitted").first().waitFor({ state: "detached" });
   expect(await page.getByText("Aborted").count()).toBe(1);
@@ -194,10 +203,11 @@ test("a cancelled search keeps its matches, sends no more requests, and continue
 
 test("a filter does not claim that no record matches if it has left out some", async () => {
   const cluster = await createTopic("notes");
-  await ask(cluster, 1, "POST", "/topics/notes/records", { records: [{ value: '{"id":7' }] });
+  await ask(cluster, 1, "POST", "/topics/notes/records", { records: [{ value: '{"id":7' }, { value: "{}" }] });
   await using page = await openConsole(`${consoleUrl(cluster)}#/topics/notes/records?filter=value.id%3D%3D7`);
   await page.getByText("No match in the records that were searched").waitFor();
   await page.getByText("is not JSON").waitFor();
+  await page.getByText("Records without value.id do not match").waitFor();
 });
 
 test("the live tail keeps its records during a pause, and misses none", async () => {

@@ -38,7 +38,7 @@ async function search(topic: string, filter: string, user?: string) {
   const path = `topics/${topic}/records?order=oldest&${filter}`;
   const pages = [await get(path, user)];
   while (pages.at(-1).cursor) pages.push(await get(`${path}&cursor=${pages.at(-1).cursor}`, user));
-  return { records: pages.flatMap(({ records }) => records), skipped: pages.flatMap(({ skipped }) => skipped) };
+  return { records: pages.flatMap(({ records }) => records), skipped: pages.flatMap(({ skipped, warnings }) => [...skipped, ...warnings]) };
 }
 
 const BIG = "9007199254740993";

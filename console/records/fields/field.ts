@@ -1,6 +1,6 @@
 /** The content of a record as a tree of fields. It keeps all digits, the order of the names, and repeated names. */
 import { type Node, type ParseError, parseTree } from "jsonc-parser";
-import { hexOf, type Payload, readableText, type ShownRecord } from "../bytes.ts";
+import { hexOf, type Payload, readableText, type ShownRecord, textOf } from "../bytes.ts";
 import type { Path } from "./path.ts";
 
 /** Deeper JSON stays text. */
@@ -46,9 +46,10 @@ function textField(name: string, payload: Payload | null): Field {
 }
 
 function partField(name: string, payload: Payload | null): Field {
-  const plain = textField(name, payload);
-  const mayBeJson = Boolean(payload?.decoded?.json) || /^\s*[[{]/.test(plain.text);
-  return mayBeJson && jsonField(name, plain.text, isCut(payload)) || plain;
+  // JSON can contain some control characters, and filters ignore the byte order mark that .NET writes.
+  const json = payload && (payload.decoded?.json ?? textOf(payload)?.replace(/^\ufeff/, ""));
+  const mayBeJson = json && (Boolean(payload.decoded?.json) || /^\s*[[{]/.test(json));
+  return mayBeJson && jsonField(name, json, isCut(payload)) || textField(name, payload);
 }
 
 /** Returns null for text that is not JSON. @param isStart whether the end is missing. The result then has the fields before the cut. */

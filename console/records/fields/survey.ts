@@ -10,6 +10,13 @@ const NAME_LENGTH_MAX = 100;
 const PROPOSED_FIELDS = 4;
 /** Longer values are mostly ids, times and prose, which say little at a glance. */
 const SHORT_LENGTH = 12;
+/** A longer key is shown by its fields. Kafka Connect starts each key with the same schema. */
+const KEY_LENGTH_MAX = 36;
+const KEY_FIELDS = 2;
+/** Fields that usually say what has happened. */
+const TELLING_NAME = /(?:type|status)$|^(?:event|action|op|state|level|message|msg)$/i;
+/** Objects that usually are not the content of an event, as in Debezium's envelope. */
+const SIDE_NAME = /^(?:before|source|meta|metadata)$/;
 
 export interface SurveyedField {
   readonly path: Path;
@@ -40,8 +47,8 @@ export function surveyFields(records: readonly ShownRecord[]): SurveyedField[] {
 export function proposeColumns(records: readonly ShownRecord[]): Path[] {
   const fields = surveyFields(records);
   const recordCount = Math.min(records.length, SURVEYED_RECORDS);
-  const key = fields.filter(({ path, samples }) => pathText(path) === "key" && samples.some(({ kind }) => kind !== "null"));
-  const differing = fields.filter(({ path, distinctCount }) => path[0] === "value" && path.length > 1 && distinctCount > 1);
+  const key = keyColumns(fields);
+  const differing = differingIn(fields, "value");
   const chosen: SurveyedField[] = [];
   for (const field of differing.toSorted((a, b) => usefulness(b) - usefulness(a))) {
     if (chosen.length < PROPOSED_FIELDS && ![...key, ...chosen].some((other) => repeats(field, other))) chosen.push(field);
@@ -51,14 +58,30 @@ export function proposeColumns(records: readonly ShownRecord[]): Path[] {
   return coveredCount > recordCount / 2 ? paths : [...paths, ["value"]];
 }
 
+const differingIn = (fields: readonly SurveyedField[], part: "key" | "value"): SurveyedField[] =>
+  fields.filter(({ path, distinctCount }) => path[0] === part && path.length > 1 && distinctCount > 1);
+
+function keyColumns(fields: readonly SurveyedField[]): SurveyedField[] {
+  const key = fields.find(({ path }) => pathText(path) === "key");
+  if (key === undefined || key.samples.every(({ kind }) => kind === "null")) return [];
+  const parts = differingIn(fields, "key").slice(0, KEY_FIELDS);
+  const areLongObjects = key.samples.every(({ kind, text }) => kind === "object" && text.length > KEY_LENGTH_MAX);
+  return areLongObjects && parts.length > 0 ? parts : [key];
+}
+
 const repeats = (field: SurveyedField, other: SurveyedField): boolean =>
   field.samples.every(({ text }, row) => text === other.samples[row]?.text);
 
-/** Prefers fields that many records have, that are short and near the top, and whose values recur, such as a status. */
+/** Prefers fields that many records have, that are short and near the top, and whose values recur but often change. */
 function usefulness({ path, samples, distinctCount }: SurveyedField): number {
   const present = samples.filter(({ kind }) => kind !== "null");
+  const prominence = path.slice(0, -1).some((name) => SIDE_NAME.test(String(name))) ? 0.1 : 1;
+  const weight = prominence * present.length / Math.sqrt(path.length);
+  if (TELLING_NAME.test(String(path.at(-1)))) return 2 * weight;
   const meanLength = present.reduce((sum, { text }) => sum + text.length, 0) / present.length;
   const brevity = meanLength <= SHORT_LENGTH ? 1 : SHORT_LENGTH / meanLength / 2;
   const recurrence = distinctCount < present.length ? 1 : 0.9;
-  return present.length * brevity * recurrence / Math.sqrt(path.length);
+  const commonestCount = Math.max(...Array.from(Map.groupBy(present, ({ text }) => text).values(), ({ length }) => length));
+  const variety = commonestCount > 0.8 * present.length ? 0.3 : 1;
+  return weight * brevity * recurrence * variety;
 }

@@ -1,11 +1,22 @@
 /** The facts, key, value and headers of one record. */
-import { useMemo } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { schemaLink } from "../../schemas/model.ts";
 import { Button, copy, formatBytes, formatTime, Name, Notice, param, Section, setParams } from "../../ui/mod.ts";
-import { type Decoded, hexDump, hexOf, looseText, type Payload, prettyJson, readableText, type ShownRecord } from "../bytes.ts";
+import {
+  base64Of,
+  type Decoded,
+  hexDump,
+  hexOf,
+  idOf,
+  looseText,
+  type Payload,
+  prettyJson,
+  readableText,
+  type ShownRecord,
+} from "../bytes.ts";
 import { DecoderSelect } from "../columns_dialog.tsx";
 import { fieldAt, isComplete, isContainer } from "../fields/field.ts";
-import { isMarked, TransactionMark } from "../marks.tsx";
+import { excerpt, isMarked, SHOWN_LENGTH, TransactionMark } from "../marks.tsx";
 import type { ColumnChoice } from "../view.ts";
 import { Tree } from "./tree.tsx";
 
@@ -71,7 +82,7 @@ function Content({ topic, record, columns, part, payload }: DetailsProps & { rea
   const isBinary = useMemo(() => readableText(payload) === null, [payload]);
   const views = json === null ? ["Text", "Hex"] : ["JSON", "Text", "Hex"];
   const view = views.find((one) => one === param(`${part}As`)) ?? (json === null && isBinary ? "Hex" : views[0]);
-  const text = useMemo(() => view === "JSON" ? null : view === "Hex" ? hexDump(payload) : looseText(payload), [payload, view]);
+  const copied = () => view === "Hex" ? hexOf(payload) : view === "Text" ? looseText(payload) : prettyJson(json!) ?? json!;
   const offersDecoders = payload.decoded?.schemaId === null || isBinary && json === null;
   const actions = (
     <>
@@ -81,18 +92,28 @@ function Content({ topic, record, columns, part, payload }: DetailsProps & { rea
           <button key={one} type="button" aria-pressed={one === view} onClick={() => setParams({ [`${part}As`]: one })}>{one}</button>
         ))}
       </div>
-      <Button label={`Copy ${part}`} onClick={() => copy(view === "Hex" ? hexOf(payload) : text ?? prettyJson(json!) ?? json!)}>
-        Copy
-      </Button>
+      <Button label={`Copy ${part}`} onClick={() => copy(copied())}>Copy</Button>
     </>
   );
   return (
     <Section title={part === "key" ? "Key" : "Value"} actions={actions}>
       {offersDecoders && <DecoderSelect topic={topic} part={part} />}
-      {text === null
+      {view === "JSON"
         ? <Tree record={record} part={part} columns={columns} />
-        : <pre class="record-content" tabIndex={0}>{text || <i class="muted">empty</i>}</pre>}
+        : <RawContent key={idOf(record)} payload={payload} isHex={view === "Hex"} />}
       {payload.decoded && <DecodingNote {...payload.decoded} />}
     </Section>
+  );
+}
+
+function RawContent({ payload, isHex }: { readonly payload: Payload; readonly isHex: boolean }) {
+  const [length, setLength] = useState(SHOWN_LENGTH);
+  const whole = useMemo(() => isHex ? atob(base64Of(payload)) : looseText(payload), [payload, isHex]);
+  const text = useMemo(() => isHex ? hexDump(payload, length) : excerpt(whole, length), [payload, isHex, length]);
+  return (
+    <>
+      <pre class="record-content" tabIndex={0}>{text || <i class="muted">empty</i>}</pre>
+      {length < whole.length && <Button kind="quiet" onClick={() => setLength(4 * length)}>Show more</Button>}
+    </>
   );
 }

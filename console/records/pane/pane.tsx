@@ -22,6 +22,8 @@ interface PaneProps {
 }
 
 const LATER_NEIGHBOURS = 5;
+/** The limit of the parameter `key` in the API. */
+const KEY_BYTES_MAX = 4096;
 
 const close = () => setParams({ record: null, compare: null });
 
@@ -65,7 +67,7 @@ export function RecordPane({ topic, id, records, predecessors, columns, onEnd, o
 function RecordActions({ topic, record, onSent }: { readonly topic: string; readonly record: ShownRecord; readonly onSent: () => void }) {
   const [isSending, setSending] = useState(false);
   const linkWith = (query: Query) => href(["topics", topic, "records"], { ...choicesOf(topic), ...query, record: idOf(record) });
-  const key = record.key && base64Of(record.key);
+  const key = record.key && record.key.sizeBytes <= KEY_BYTES_MAX && base64Of(record.key);
   const around = { partitions: record.partition, offset: record.offset + LATER_NEIGHBOURS };
   const isComparing = param("compare") !== "";
   return (
@@ -87,10 +89,12 @@ const STEPS: Readonly<Record<string, number>> = { j: 1, ArrowDown: 1, k: -1, Arr
 /** Moves the focus into the pane while it is open, and handles its keys. Returns the reference for its element. */
 function usePaneKeys(step: (rows: number) => void) {
   const pane = useRef<HTMLElement>(null);
+  const rowLink = useRef<HTMLElement | null>(null);
+  useLayoutEffect(() => void (rowLink.current = document.querySelector("tr.selected a")));
   useLayoutEffect(() => {
-    const opener = document.activeElement as HTMLElement | null;
     pane.current!.focus({ preventScroll: true });
-    return () => opener?.focus({ preventScroll: true });
+    // Once the pane is gone, a phone also scrolls back to the row.
+    return () => queueMicrotask(() => rowLink.current?.focus());
   }, []);
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent) => {

@@ -5,13 +5,13 @@ import type { ShownRecord } from "../bytes.ts";
 import { conditionOn, type Operator, withCondition } from "../fields/condition.ts";
 import { type Field, fieldAt, isContainer, jsonOf } from "../fields/field.ts";
 import type { Path } from "../fields/path.ts";
-import { excerpt } from "../marks.tsx";
+import { excerpt, SHOWN_LENGTH } from "../marks.tsx";
 import type { ColumnChoice } from "../view.ts";
 
 /** Number of lines that are unfolded at first. */
 const LINES_MAX = 1_000;
 const CHILDREN_STEP = 100;
-/** A longer text shows in full after a click. */
+/** A click shows more of a longer text. */
 const TEXT_LENGTH = 300;
 
 const EQUALITIES = [["==", "Only this value"], ["!=", "Not this value"]] as const;
@@ -60,7 +60,9 @@ function Node(props: NodeProps) {
   const { tree, field, path, lines } = props;
   const { kind, children } = field;
   const [wantsOpen, setOpen] = useState<boolean | null>(null);
-  const isOpen = children.length > 0 && (wantsOpen ?? children.length <= lines);
+  // Kafka Connect writes a long schema before the content.
+  const isSchema = path.length === 2 && field.name === "schema" && fieldAt(tree.record, [tree.part, "payload"]) !== undefined;
+  const isOpen = children.length > 0 && (wantsOpen ?? (!isSchema && children.length <= lines));
   const isClicked = tree.clicked === field;
   const name = excerpt(JSON.stringify(field.name), TEXT_LENGTH);
   const size = kind === "array" ? `[${plural(children.length, "item")}]` : `{${plural(children.length, "field")}}`;
@@ -82,7 +84,7 @@ function Node(props: NodeProps) {
             {": "}
           </>
         )}
-        <bdi class={`json-${kind}`}>{isContainer(field) ? size : excerpt(jsonOf(field), isClicked ? Infinity : TEXT_LENGTH)}</bdi>
+        <bdi class={`json-${kind}`}>{isContainer(field) ? size : excerpt(jsonOf(field), isClicked ? SHOWN_LENGTH : TEXT_LENGTH)}</bdi>
       </button>
       {isClicked && <FieldActions {...props} />}
       {isOpen && <Children {...props} />}
@@ -95,8 +97,12 @@ function FieldActions({ tree: { record, columns, setClicked }, field, path }: No
   const operators = !isSeenByFilters || isContainer(field) ? [] : field.kind === "number" ? [...EQUALITIES, ...LIMITS] : EQUALITIES;
   const filterBy = (operator: Operator) =>
     navigate(hrefWith({ key: null, filter: withCondition(param("filter"), conditionOn(path, operator, field)) }));
+  const close = (actions: HTMLElement) => {
+    (actions.previousElementSibling as HTMLElement).focus();
+    setClicked(null);
+  };
   return (
-    <div class="field-actions" onClick={() => setClicked(null)}>
+    <div class="field-actions" onClick={({ currentTarget }) => close(currentTarget)}>
       {operators.map(([operator, label]) => <Button key={label} onClick={() => filterBy(operator)}>{label}</Button>)}
       <Button onClick={() => columns.toggle(path)}>{columns.has(path) ? "Remove column" : "Add column"}</Button>
       <Button onClick={() => copy(field.text)}>Copy</Button>

@@ -50,9 +50,8 @@ export function notesOf(rows: readonly Scanned[], warned = new Set<string>()): O
     unavailable: rows.flatMap(({ before: { partition }, failure }) =>
       failure === null || failure.isThrottled ? [] : { partition, detail: failure.detail }
     ),
-    skipped: rows.flatMap(({ before: { partition }, skipped, warnings }) =>
-      [...warnings.filter(isNew), ...skipped].map((detail) => ({ partition, detail }))
-    ),
+    skipped: rows.flatMap(({ before: { partition }, skipped }) => skipped.map((detail) => ({ partition, detail }))),
+    warnings: rows.flatMap(({ warnings }) => warnings).filter(isNew),
   };
 }
 

@@ -67,9 +67,13 @@ export const FoundRecords = z.object({
   records: field(z.array(FoundRecord), "Matching records, merged by timestamp. The records of one partition are ordered by offset", []),
   unavailable: notes("Partitions that cannot be read now. They stay in the cursor", "Partition 2 has no leader"),
   skipped: notes(
-    "Records that might match, but were too large, could not be decoded, or are not JSON for `filter`, at most ten reasons for each partition. " +
-      "Also the parts of `filter` that have worked for none of the examined records, such as a misspelled field",
+    "Records that might match, but were too large, could not be decoded, or are not JSON for `filter`, at most ten reasons for each partition",
     "Offset 7 is too large for this filter",
+  ),
+  warnings: field(
+    z.array(z.string()),
+    "Parts of `filter` that have worked for none of the examined records, such as a misspelled field",
+    [],
   ),
 }).openapi("FoundRecords");
 export type FoundRecords = z.output<typeof FoundRecords>;

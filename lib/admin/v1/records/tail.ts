@@ -65,7 +65,7 @@ export class Tail {
       else this.#failed.set(partition, row);
     }
     const { records } = merge(rows, this.#query, Infinity, () => false);
-    const data = { records, unavailable: notesOf([...this.#failed.values()]).unavailable, skipped: notesOf(rows, this.#warned).skipped };
+    const data = { records, ...notesOf(rows, this.#warned), unavailable: notesOf([...this.#failed.values()]).unavailable };
     return { id: encodeCursor(this.#topic, [...this.#ranges.values()]), data };
   }
 

@@ -5,13 +5,16 @@ import { idOf, type ShownRecord } from "./bytes.ts";
 import { type Change, changesBetween } from "./fields/changes.ts";
 import { fieldAt, isComplete, isContainer, isCut } from "./fields/field.ts";
 import { type Path, pathLabel, pathText } from "./fields/path.ts";
+import { isSideField } from "./fields/survey.ts";
 import { ChangedValue, excerpt, isMarked, TransactionMark } from "./marks.tsx";
 import type { ColumnChoice } from "./view.ts";
 
 const CHARACTER_PX = 7.3;
 const PADDING_PX = 26;
 /** A column with longer values takes the remaining space. */
-const FITTED_LENGTH_MAX = 36;
+const FITTED_LENGTH_MAX = 30;
+/** The same for a few recurring values. Types of events often differ only at their end. */
+const RECURRING_LENGTH_MAX = 60;
 const PREVIEW_LENGTH = 300;
 /** Number of characters that stay visible before a match. */
 const CONTEXT_LENGTH = 12;
@@ -67,10 +70,12 @@ export function fieldColumns({ paths, sample }: ColumnChoice, records: readonly 
     const fields = [...sample, ...first].flatMap((record) => fieldAt(record, path) ?? []);
     const standInLength = first.some((record) => pathIn(record) !== path) ? " Tombstone  ".length : 0;
     const length = Math.max(pathLabel(path).length, standInLength, ...fields.map(({ text }) => text.length));
+    const isRecurring = new Set(fields.map(({ text }) => text)).size <= fields.length / 10;
+    const isFitted = length <= (isRecurring ? RECURRING_LENGTH_MAX : FITTED_LENGTH_MAX) && pathText(path) !== "value";
     return {
       label: pathLabel(path),
       id: pathText(path),
-      ...length <= FITTED_LENGTH_MAX && pathText(path) !== "value" && { width: widthOf(length) },
+      ...isFitted && { width: widthOf(length) },
       isNumeric: path.length > 1 && fields.length > 0 && fields.every(({ kind }) => kind === "number"),
       cell: (record) => <Cell record={record} path={pathIn(record)} />,
     };
@@ -109,7 +114,8 @@ export const changesColumn = (predecessors: ReadonlyMap<ShownRecord, ShownRecord
 function Changes({ from, to }: { readonly from: ShownRecord; readonly to: ShownRecord }) {
   // Ids and times change in every record. They are long, so this order puts them last.
   const lengthOf = ({ before, after }: Change) => (before?.text.length ?? 0) + (after?.text.length ?? 0);
-  const changes = useMemo(() => changesBetween(from, to, ["value"]).sort((a, b) => lengthOf(a) - lengthOf(b)), [from, to]);
+  const order = (a: Change, b: Change) => Number(isSideField(a.path)) - Number(isSideField(b.path)) || lengthOf(a) - lengthOf(b);
+  const changes = useMemo(() => changesBetween(from, to, ["value"]).sort(order), [from, to]);
   if (changes.length === 0) return <span class="muted">The same value</span>;
   return (
     <>

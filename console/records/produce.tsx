@@ -13,6 +13,9 @@ interface Draft {
   readonly data: string;
 }
 
+/** The fields for thousands of headers would freeze the page. */
+const EDITED_HEADERS_MAX = 100;
+
 const EMPTY: Draft = { data: "" };
 
 function draftOf(payload: Payload | null): Draft {
@@ -81,40 +84,52 @@ export function ProduceDialog({ topic, original, onSent, onClose }: ProduceProps
       {subjects.error && <Notice tone="warning">Cannot check whether the topic has a schema. {subjects.error.message}</Notice>}
       <DraftField label="Key" rows={1} placeholder="No key" subject={subjects.key} original={original?.key} {...bind("key")} />
       <DraftField label="Value" rows={8} placeholder={ifEmpty} subject={subjects.value} original={original?.value} {...bind("value")} />
-      {headers.map((header, at) => (
+      <HeaderFields headers={headers} onChange={setHeaders} />
+    </FormDialog>
+  );
+}
+
+interface HeaderDraft {
+  readonly key: string;
+  readonly value: Draft;
+}
+
+function HeaderFields({ headers, onChange }: { readonly headers: HeaderDraft[]; readonly onChange: (headers: HeaderDraft[]) => void }) {
+  return (
+    <>
+      {headers.slice(0, EDITED_HEADERS_MAX).map((header, at) => (
         <div class="draft" key={at}>
           <TextField
             label={`Header ${at + 1}`}
             value={header.key}
-            onChange={(key) => setHeaders(headers.with(at, { ...header, key }))}
+            onChange={(key) => onChange(headers.with(at, { ...header, key }))}
           />
           <DraftField
             label={`Value ${at + 1}`}
             rows={1}
             value={header.value}
-            onChange={(value) =>
-              setHeaders(headers.with(at, { ...header, value }))}
+            onChange={(value) => onChange(headers.with(at, { ...header, value }))}
           />
           <Button
             kind="quiet"
             label={`Remove header ${at + 1}`}
-            onClick={() =>
-              setHeaders(headers.toSpliced(at, 1))}
+            onClick={() => onChange(headers.toSpliced(at, 1))}
           >
             Remove
           </Button>
         </div>
       ))}
+      {headers.length > EDITED_HEADERS_MAX && <p class="hint">The other headers are sent unchanged.</p>}
       <div class="row">
         <Button
-          onClick={() =>
-            setHeaders([...headers, { key: "", value: EMPTY }])}
+          disabled={headers.length >= EDITED_HEADERS_MAX}
+          onClick={() => onChange([...headers, { key: "", value: EMPTY }])}
         >
           Add header
         </Button>
         <span class="hint">A null value is a tombstone. The record gets the current time.</span>
       </div>
-    </FormDialog>
+    </>
   );
 }
 

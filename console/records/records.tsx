@@ -134,9 +134,11 @@ function ListAndPane({ topic, listing: { records, search, live, reload }, column
 }
 
 function HistoryTitle({ record }: { readonly record: ShownRecord | undefined }) {
+  // Kafka Connect writes a schema before the payload.
+  const key = record && (fieldAt(record, ["key", "payload"]) ?? fieldAt(record, ["key"]));
   return (
     <>
-      <strong class="history-title">History of {record ? <Name>{fieldAt(record, ["key"])!.text}</Name> : "a key"}</strong>
+      <strong class="history-title">History of {key ? <Name>{key.text}</Name> : "a key"}</strong>
       <a href={hrefWith({ key: null })}>Show all keys</a>
     </>
   );

@@ -3,7 +3,7 @@
  * wrap instead, and a button shows more of them.
  */
 import { signal } from "@preact/signals";
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, RefObject } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Button } from "./parts.tsx";
 import { param, setParams } from "./router.ts";
@@ -61,7 +61,7 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, sortParam = "so
   const measure = () => setStep(Math.floor((ref.current?.scrollTop ?? 0) / ROW_PX / ROWS_STEP));
   useLayoutEffect(measure, [rows.length]);
   const selected = isSelected ? sorted.findIndex(isSelected) : -1;
-  useLayoutEffect(() => void (selected >= 0 && scrollToRow(ref.current!, selected)), [selected >= 0 && keyOf(sorted[selected]!)]);
+  useSelectedRowInView(ref, selected, selected < 0 ? null : keyOf(sorted[selected]!));
   if (rows.length === 0) return <>{empty}</>;
   const first = isNarrow.value ? 0 : Math.max(0, Math.min((step - 1) * ROWS_STEP, rows.length - ROWS_RENDERED));
   const visible = sorted.slice(first, isNarrow.value ? narrowCount : first + ROWS_RENDERED);
@@ -109,6 +109,18 @@ const narrowRank = ({ isLabelHidden, isSecondary }: Column<never>): number => is
 function narrowLabel<Row>(column: Column<Row>, [first]: readonly Column<Row>[]): string | undefined {
   const namesRow = column === first && column.width === undefined;
   return namesRow || column.isLabelHidden ? undefined : column.label;
+}
+
+/** Scrolls to a newly selected row. In a scrolled table, the row keeps its place when rows arrive above it. */
+function useSelectedRowInView(ref: RefObject<HTMLElement | null>, index: number, key: string | number | null): void {
+  const before = useRef({ index, key: null as typeof key });
+  useLayoutEffect(() => {
+    const [table, old] = [ref.current, before.current];
+    before.current = { index, key };
+    if (table === null || key === null) return;
+    if (key !== old.key) scrollToRow(table, index);
+    else if (table.scrollTop > 0) table.scrollTop += (index - old.index) * ROW_PX;
+  }, [index, key]);
 }
 
 /** Scrolls a table as little as possible, until a row is in the window. */

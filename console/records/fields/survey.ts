@@ -18,6 +18,8 @@ const TELLING_NAME = /(?:type|status)$|^(?:event|action|op|state|level|message|m
 /** Objects that usually are not the content of an event, as in Debezium's envelope. */
 const SIDE_NAME = /^(?:before|source|meta|metadata)$/;
 
+export const isSideField = (path: Path): boolean => path.slice(0, -1).some((name) => SIDE_NAME.test(String(name)));
+
 export interface SurveyedField {
   readonly path: Path;
   /** The field in each record. Has holes for records without it. */
@@ -75,7 +77,7 @@ const repeats = (field: SurveyedField, other: SurveyedField): boolean =>
 /** Prefers fields that many records have, that are short and near the top, and whose values recur but often change. */
 function usefulness({ path, samples, distinctCount }: SurveyedField): number {
   const present = samples.filter(({ kind }) => kind !== "null");
-  const prominence = path.slice(0, -1).some((name) => SIDE_NAME.test(String(name))) ? 0.1 : 1;
+  const prominence = isSideField(path) ? 0.1 : 1;
   const weight = prominence * present.length / Math.sqrt(path.length);
   if (TELLING_NAME.test(String(path.at(-1)))) return 2 * weight;
   const meanLength = present.reduce((sum, { text }) => sum + text.length, 0) / present.length;

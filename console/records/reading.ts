@@ -180,7 +180,8 @@ export async function loadRecord(topic: string, partition: number, offset: numbe
   const page = await api<Responses.RecordPage>("GET", ["topics", topic, "partitions", partition, "records"], { query, signal });
   const [record] = page.records;
   if (record?.offset !== offset) {
-    throw new ApiError(404, `Partition ${partition} has no record at offset ${offset}: compaction may have removed it`);
+    const next = record ? `. The next one is at offset ${record.offset}` : "";
+    throw new ApiError(404, `Partition ${partition} has no record at offset ${offset}${next}`);
   }
   const truncated = [record.key, record.value, ...record.headers.map(({ value }) => value)].some((payload) => payload?.truncated);
   return { ...record, partition, truncated };

@@ -48,7 +48,7 @@ const PRODUCER: Column<Open | Hanging> = {
   label: "Producer id",
   cell: ({ producerId }) => producerId,
   isNumeric: true,
-  width: 120,
+  width: 180,
   isSecondary: true,
 };
 

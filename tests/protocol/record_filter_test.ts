@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { createEnvironment } from "../../lib/protocol/filter/language.ts";
-import { prefilterOf } from "../../lib/protocol/filter/prefilter.ts";
 import { compileFilter, type FilterTerms, type InvalidFilter } from "../../lib/protocol/mod.ts";
 
 const ORDER =
@@ -79,17 +78,11 @@ test("a filter finds each field by the JSON of its name and value", async () => 
   await fc.assert(fc.asyncProperty(text.map((name) => JSON.stringify(name)), json, isFound), { seed: 1, numRuns: 200 });
 });
 
-test.each([
-  ['value.b > 0 && value.a == "tea"', '{"a":"milk"}', true],
-  ['value.a.exists(x, "tea" in x.b)', '{"a":[]}', true],
-  ['value.a == "tea"', '{"a":"tea"}', false],
-  ['value.a == "tea"', '{"a":"t\\u0065a"}', false],
-  ['value.a == "tea"', '{"a":"te', false],
-  ['value.a == "\ufffd"', '{"a":"\xff"}', false],
-  ['(value.a == "tea" || true) && !(value.a == "tea") && value.a != "tea" && value.a.lowerAscii() == "tea"', '{"a":"TEA"}', false],
-  ['value.a.all(x, x == "tea") && key == "tea" && [key].exists(value, value == "tea")', '{"a":[]}', false],
-])("the prefilter of %s rejects %s: %p", (filter, value, isRejected) => {
-  expect(prefilterOf(createEnvironment().parse(filter).ast)(Buffer.from(value, "latin1"))).toBe(isRejected);
+test("an empty text is not the number 0", async () => {
+  for (const convert of ["int", "uint", "double"]) {
+    const results = await Promise.all(["0", "", " "].map((a) => resultOf(`${convert}(value.a) < 1`, JSON.stringify({ a }))));
+    expect([convert, ...results]).toEqual([convert, true, false, false]);
+  }
 });
 
 test("a filter agrees with the evaluator of the library", async () => {

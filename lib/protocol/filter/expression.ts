@@ -7,7 +7,6 @@ import { suggestion } from "../suggestion.ts";
 import { check, createEnvironment, parse, typeNamed } from "./language.ts";
 import { Failure, isMap, itemsOf, kindOf, type Operation, Operations } from "./operations.ts";
 import { type CompilePattern, patternCompiler } from "./patterns.ts";
-import { prefilterOf } from "./prefilter.ts";
 import { RecordScope, TooCostly, VARIABLES } from "./record_scope.ts";
 import { type FilteredRecord, type FilterResult, invalidExpression } from "./types.ts";
 
@@ -45,8 +44,6 @@ class Expression {
   readonly #costMax: number;
   readonly #compilePattern: CompilePattern;
   readonly #evaluate: Evaluate;
-  readonly #cannotMatch: (value: Uint8Array | null) => boolean;
-  #isFirstRecord = true;
   readonly #variables = new Set<string>();
   readonly #outcomes: Outcomes[] = [];
   /** During the compilation: the variables of the enclosing macros, outermost first. */
@@ -61,7 +58,6 @@ class Expression {
     // The compilation comes first, because it refuses the expressions whose check would take exponential time.
     this.#evaluate = this.#condition(ast);
     check(this.#environment, source);
-    this.#cannotMatch = prefilterOf(ast);
     const scope = new RecordScope(NO_RECORD, costMax);
     for (const constant of this.#constants) {
       constant.value = withinLimit(constant.evaluate, scope);
@@ -70,9 +66,6 @@ class Expression {
   }
 
   test(record: FilteredRecord): FilterResult {
-    // Only an evaluation can find a mistake, or withdraw a warning.
-    if (!this.#isFirstRecord && this.#cannotMatch(record.value) && !this.#outcomes.some(hasOnlyFailed)) return false;
-    this.#isFirstRecord = false;
     const result = withinLimit(this.#evaluateExactly, new RecordScope(record, this.#costMax));
     if (!(result instanceof Failure)) return result === true;
     return result === TOO_COSTLY ? "tooCostly" : result.notJson !== undefined && { notJson: result.notJson };

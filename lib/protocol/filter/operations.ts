@@ -84,6 +84,13 @@ export class Operations {
     if (name === "timestamp") return (scope, [value]) => timestampOf(scope, value);
     const names = Array.from({ length: count }, (_, at) => `x${at}`);
     const library = this.#library(name, isMethod ? `x0.${name}(${names.slice(1)})` : `${name}(${names})`);
+    if (name === "int" || name === "uint") {
+      return (scope, operands) => {
+        const result = library(scope, operands);
+        // The library converts such a text to 0.
+        return typeof operands[0] === "string" && operands[0].trim() === "" ? new Failure("The text is empty") : result;
+      };
+    }
     return name !== "size" ? library : (scope, operands) => {
       const items = itemsOf(scope, operands[0]);
       return items === null ? library(scope, operands) : BigInt(items.length);

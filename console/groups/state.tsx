@@ -33,5 +33,7 @@ interface RecordProps extends Children {
 
 export function RecordLink({ topic, partition, offset, children }: RecordProps) {
   if (!may("read", "topic", topic)) return <>{children}</>;
-  return <a href={href(["topics", topic, "records"], { record: `${partition}:${offset}` })}>{children}</a>;
+  // The list starts at the record, because a consumer that commits whole batches may fail on a later one.
+  const query = { record: `${partition}:${offset}`, partitions: partition, order: "oldest", offset };
+  return <a href={href(["topics", topic, "records"], query)}>{children}</a>;
 }

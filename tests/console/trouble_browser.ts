@@ -13,7 +13,7 @@ test("a user sees a stuck group on the overview, follows it to its record, and r
   await node.passMinutes(3);
   await using page = await openConsole(consoleUrl(node.cluster));
   await page.getByText("1 group (archive) is far behind").waitFor();
-  const record = "#/topics/tea/records?record=0%3A1";
+  const record = "#/topics/tea/records?record=0%3A1&partitions=0&order=oldest&offset=1";
   expect(await page.getByRole("link", { name: "on a record" }).getAttribute("href")).toBe(record);
   expect(await page.getByText("Healthy").count()).toBe(0);
   await checkView(page, "trouble");

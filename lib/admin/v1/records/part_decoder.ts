@@ -1,6 +1,7 @@
 /** Decodes the keys and values of one request: with the decoders that the request names, and otherwise with the schema registry. */
 import type { Call } from "../../../broker/mod.ts";
 import { type DecodeBytes, InvalidPayload, loadDecoder, type RecordDecoder } from "../../../formats/mod.ts";
+import { nextTurn } from "../../../io/mod.ts";
 import type { RegistryServices } from "../../../registry/mod.ts";
 import { type DecodedPart, type DecodedParts, mayHaveSchemaId, SchemaDecoder } from "../../../registry/records/mod.ts";
 import type { PeekedRecord } from "./peek.ts";
@@ -20,11 +21,11 @@ export async function partDecoder(services: RegistryServices, topic: string, cho
   const schemas = SchemaDecoder.of(services, topic, call);
   const decodeKey = choice.keyDecoder && await loadDecoder(choice.keyDecoder);
   const decodeValue = choice.valueDecoder && await loadDecoder(choice.valueDecoder);
-  const { clock, timers } = services.io;
+  const { clock } = services.io;
   let turnEndsAt = clock.mono() + TURN_MS;
   const inTurn = async (decode: DecodeBytes, bytes: Uint8Array) => {
     if (clock.mono() >= turnEndsAt) {
-      await new Promise<void>((resolve) => timers.soon(resolve));
+      await nextTurn(services.io);
       turnEndsAt = clock.mono() + TURN_MS;
     }
     return decoded(decode, bytes);

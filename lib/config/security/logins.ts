@@ -11,6 +11,7 @@ import {
 } from "../../protocol/mod.ts";
 import { ADMIN_LISTENER, adminProtocolOf, parseListeners, usesSasl } from "../listeners.ts";
 import type { BrokerSettings, NodeSettings } from "../node_settings.ts";
+import { DEFAULT_SCOPES } from "./sasl_settings.ts";
 
 export interface LoginRules {
   readonly mechanisms: readonly SaslMechanism[];
@@ -195,7 +196,8 @@ const claimRulesOf = (values: BrokerSettings): ClaimRules => ({
 });
 
 const wantsSignOn = (values: BrokerSettings): boolean =>
-  [values.adminSsoClientId, values.adminSsoClientSecret, values.adminSsoUserClaimName].some((value) => value !== "");
+  [values.adminSsoClientId, values.adminSsoClientSecret, values.adminSsoUserClaimName].some((value) => value !== "") ||
+  values.adminSsoScopes.join() !== DEFAULT_SCOPES.join();
 
 function signOnRulesOf(values: BrokerSettings, claims: ClaimRules, report: Report): SignOnRules | null {
   if (!wantsSignOn(values)) return null;

@@ -2,6 +2,8 @@
 import { SASL_MECHANISMS } from "../../protocol/mod.ts";
 import { durationMs, flag, int, list, password, text } from "../declare.ts";
 
+export const DEFAULT_SCOPES = ["openid", "profile", "email"];
+
 const perListener = { perListener: true } as const;
 /** Refuses all Java classes but those of Apache Kafka: ignoring a class could let other clients in. */
 const onlyClasses = (...names: readonly string[]) => ({
@@ -51,7 +53,7 @@ export const saslSettings = [
     own: true,
   }),
   password("admin.sso.client.secret", "", "Secret of the console at the identity provider. Empty for a public client", { own: true }),
-  list("admin.sso.scopes", ["openid", "profile", "email"], "Scopes that single sign-on asks for", { own: true }),
+  list("admin.sso.scopes", DEFAULT_SCOPES, "Scopes that single sign-on asks for", { own: true }),
   text("admin.sso.user.claim.name", "", "Claim with the user name in single sign-on. The default is `sasl.oauthbearer.sub.claim.name`", {
     own: true,
   }),

@@ -1,7 +1,7 @@
 /** Single sign-on against a provider that misbehaves, and against strangers. `tests/console` has the login at a real provider. */
 import { expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
-import { STANDARD_AUTHORIZER } from "../../../lib/config/mod.ts";
+import { loadSettings, STANDARD_AUTHORIZER } from "../../../lib/config/mod.ts";
 import { Broker } from "../../../mod.ts";
 import { send } from "../http_client.ts";
 import { LoginPort } from "../login_setup.ts";
@@ -126,3 +126,7 @@ test.each(["authorizer.class.name", "sasl.oauthbearer.expected.issuer", "admin.s
   "single sign-on does not start without %s",
   (name) => expect(() => setUp({ [name]: "" })).toThrow(new RegExp(`single sign-on needs .*"${name}"`)),
 );
+
+test("scopes without single sign-on are refused", () => {
+  expect(loadSettings({ properties: "admin.sso.scopes=openid,groups" }).errors.join()).toContain('needs "admin.sso.client.id"');
+});

@@ -21,6 +21,8 @@ export const VERSION_LEVELS = {
   tiering: 5,
   /** The groups of a token, in forwarded requests and in sessions. */
   userGroups: 5,
+  /** The fault model: doubtful replicas in the metadata, and elections that compare logs. */
+  faultModel: 6,
 } as const;
 
 /** What each level permits, starting with level 1. Never change the row of a released level: add a level instead. */
@@ -30,6 +32,7 @@ const LEVELS = [
   { lastRecordId: 24, peerVersion: 7 },
   { lastRecordId: 26, peerVersion: 8 },
   { lastRecordId: 27, peerVersion: 9 },
+  { lastRecordId: 27, peerVersion: 10 },
 ] as const;
 
 /** The highest level that this version supports. */

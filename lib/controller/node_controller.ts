@@ -24,6 +24,7 @@ import {
   type NodeListToCreate,
   type NodeToJoin,
   type PartitionImage,
+  type PartitionToElect,
   type Refusal,
   refusalBelowLevel,
   stateChecksum,
@@ -40,6 +41,7 @@ import { NotController } from "./errors.ts";
 import { quorumStatus } from "./quorum/quorum_status.ts";
 import { VoterChanges } from "./quorum/voter_changes.ts";
 import { LeaderTasks } from "./brokers/leader_tasks.ts";
+import type { AskLogEnds } from "./brokers/log_elections.ts";
 import { electPreferredLeaders } from "./brokers/planned_elections.ts";
 import { MetadataReads } from "./commands/metadata_reads.ts";
 import { type Peers, RaftDriver, type RaftHost } from "./quorum/raft_driver.ts";
@@ -103,6 +105,8 @@ export class NodeController implements Controller, RaftHost {
   #mayLead = true;
   /** Called when the Raft leader has changed, and when this node stops. */
   onLeaderChanged: () => void = () => {};
+  /** Set by a node of a cluster. A single node always leads its partitions. */
+  askLogEnds: AskLogEnds = () => Promise.resolve([]);
   /** Monotonic time in milliseconds since which this node has had no known Raft leader. Null while a leader is known. */
   #leaderlessSince: number | null = null;
 
@@ -159,6 +163,7 @@ export class NodeController implements Controller, RaftHost {
       image: () => this.#state,
       proposals: this.#proposals,
       electPreferred: (partitions, deadline) => this.electLeaders(partitions, false, deadline),
+      askLogEnds: (...question) => this.askLogEnds(...question),
       peers,
       isStepping: () => this.#driver.stepping,
     });
@@ -330,6 +335,9 @@ export class NodeController implements Controller, RaftHost {
     const options = { commands: this.#commands, requests: this.#remote.elections, image: () => this.#state };
     return await electPreferredLeaders(options, partitions, deadline);
   }
+  compareLogs(partitions: readonly PartitionKey[] | null, deadline: Deadline): Promise<readonly PartitionToElect[]> {
+    return this.#leaderTasks.logElections.compare(partitions, true, deadline);
+  }
   async reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]> {
     const tooOld = this.#refusalOfNew("move partitions");
     if (tooOld !== null) return reassignments.map(() => tooOld);
@@ -484,13 +492,17 @@ export class NodeController implements Controller, RaftHost {
     return refusalBelowLevel(this.#state, VERSION_LEVELS.elastic, action);
   }
 
-  /** Executes a command on the leader. A change of the voters needs a Raft entry of its own kind. */
+  /** Executes a command on the leader. An unclean election needs the ends of the logs, and a change of the voters needs a Raft entry of its own kind. */
   #propose<Kind extends MetadataCommand["kind"]>(
     command: Extract<MetadataCommand, { readonly kind: Kind }>,
     deadline: Deadline,
     isDryRun = false,
   ): Promise<MetadataReplies[Kind]> {
     const any: MetadataCommand = command;
+    if (any.kind === "electLeaders" && any.isUnclean) {
+      return this.compareLogs(any.partitions, deadline)
+        .then((partitions) => this.#proposals.propose<Kind>({ ...command, partitions }, deadline, isDryRun));
+    }
     if (any.kind !== "changeVoter" || isDryRun) return this.#proposals.propose<Kind>(command, deadline, isDryRun);
     return this.#voterChanges.request(any, deadline) as Promise<MetadataReplies[Kind]>;
   }

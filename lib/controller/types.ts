@@ -13,6 +13,7 @@ import type {
   InSyncChange,
   PartitionKey,
   PartitionsToAdd as NewPartitions,
+  PartitionToElect,
   Reassignment,
   Row,
   TopicToCreate,
@@ -120,10 +121,12 @@ export interface Controller {
   /**
    * Elects the preferred (first) replica of each partition as its leader.
    * @param partitions null means all partitions that need an election.
-   * @param isUnclean if true, runs an unclean election instead: a leaderless partition gets any available replica as leader. May lose
-   *   records.
+   * @param isUnclean if true, runs an unclean election instead: a leaderless partition gets the running replica with the best log as
+   *   leader. May lose records.
    */
   electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]>;
+  /** Returns the logs that an unclean election would compare now. Changes nothing. */
+  compareLogs(partitions: readonly PartitionKey[] | null, deadline: Deadline): Promise<readonly PartitionToElect[]>;
   /** Starts, replaces or cancels moves of partitions, with one Raft entry. Does not wait for their end. Results have the same order. */
   reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;
   /**

@@ -123,6 +123,8 @@ export class ClusterLinks {
   setController(controller: NodeController): void {
     this.#controller = controller;
     this.raft.core = controller.core;
+    controller.askLogEnds = async (node, partitions, deadline) =>
+      node === this.network.nodeId ? this.receiver.logEnds(partitions) : await this.replicator.remote.logEnds(node, partitions, deadline);
     this.roster.follow(controller);
     this.stalls.follow(() => controller.setMayLead(this.stalls.state !== "yielding"));
   }

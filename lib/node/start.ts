@@ -598,7 +598,7 @@ async function listen({ listeners, attempt, tls }: StartContext, server: KafkaSe
 /** Registers this node, and its broker if it has one. The broker can lead partitions from then on. */
 async function register(
   { io, nodeId, seat, settings, attempt }: StartContext,
-  { storage, links, controller, replicas }: Core,
+  { storage, links, controller }: Core,
   { server, listeners, rules }: Pick<NodeParts, "server" | "listeners"> & { readonly rules: MetadataRules },
 ): Promise<Membership> {
   const { directoryId } = storage.identity;
@@ -606,12 +606,14 @@ async function register(
   const membership = new Membership({ io, controller, id: nodeId, rules, departure, onReplaced: () => server.refuseClients(DISK_STALLED) });
   attempt.onFailure(() => membership.close());
   const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
-  const shorterLogs = links === null || isReplacement ? [] : await attempt.unlessInterrupted(links.replicator.shorterLogs(replicas.all()));
-  const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId, shorterLogs };
+  const { cleanEpoch } = storage;
+  const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId, cleanEpoch };
   // Watch the disk before registering: from then on, producers may have to wait for this node.
   if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
   if (links !== null) await attempt.unlessInterrupted(links.roster.register(attempt.deadline));
-  if (seat?.cluster.isBroker !== false) await attempt.unlessInterrupted(membership.register(registration, attempt.deadline));
+  if (seat?.cluster.isBroker !== false) {
+    storage.brokerEpoch = await attempt.unlessInterrupted(membership.register(registration, attempt.deadline));
+  }
   storage.beginBackgroundWork(); // Clients can write from now on, and the wait for other brokers in the next step may be long.
   if (isReplacement) logCopying(io.clock, controller, nodeId);
   return membership;

@@ -8,6 +8,7 @@ import {
   bool,
   bytes,
   explanation,
+  type Infer,
   int32,
   int64,
   int8,
@@ -100,7 +101,7 @@ export const ReadReplica = api(
   }),
 );
 
-/** Asks where the logs of another node end. The node answers as soon as it has opened its partitions. See `log_comparison.ts`. */
+/** Asks where the logs of another node end, for an election (`controller/brokers/log_elections.ts`). */
 export const LogEnds = api(
   "PeerLogEnds",
   message({
@@ -108,7 +109,7 @@ export const LogEnds = api(
     apiKey: LOG_ENDS_KEY,
     versions,
     flexible: 0,
-    fields: { partitions: array({ topicId: uuid, partition: int32 }) },
+    fields: { partitions: array({ topicId: uuid, partition: int32, partitionEpoch: tagged(0, 10, int32, -1) }) },
   }),
   message({
     name: "PeerLogEndsResponse",
@@ -116,17 +117,13 @@ export const LogEnds = api(
     versions,
     flexible: 0,
     fields: {
-      /** One `LogEnd` per partition, in request order. `endOffset` is -1 if the node has no usable replica. */
-      partitions: array({ epoch: int32, endOffset: int64 }),
+      /** One `LogEnd` per partition, in request order. `endOffset` is -1 unless the replica is in this partition epoch. */
+      partitions: array({ epoch: int32, endOffset: int64, isDamaged: tagged(0, 10, bool, false) }),
     },
   }),
 );
 
-/** The end of the records of a replica that may be committed, and the leader epoch of the last one. */
-export interface LogEnd {
-  readonly epoch: number;
-  readonly endOffset: number;
-}
+export type LogEndsQuery = Infer<typeof LogEnds.request>["partitions"];
 
 /** Asks any replica for the checksum of some records. `LogDigest` describes the fields of the response. */
 export const DigestReplica = api(

@@ -49,8 +49,8 @@ export class ReplicaSet implements Partitions {
   /** Topics whose partitions `start` has left to be opened later. They are already in `#byName` and `#byId`. */
   readonly #unopened = new Map<HostedTopic, TopicImage>();
   readonly #deletions = new Set<Promise<void>>();
-  /** Data directory with which each broker has last registered. */
-  readonly #directories = new Map<NodeId, Uuid>();
+  /** Epoch with which each broker has last registered. */
+  readonly #brokerEpochs = new Map<NodeId, number>();
   readonly #remoteLogs = () => this.remoteLogs;
   #openTimer: Timer | null = null;
   #count = 0;
@@ -74,9 +74,6 @@ export class ReplicaSet implements Partitions {
 
   get isRegistered(): boolean {
     return this.#previousEpoch === undefined;
-  }
-  get hasLostData(): boolean {
-    return this.#hasLostData;
   }
 
   byName(topic: string, partition: number): Partition | null {
@@ -110,7 +107,7 @@ export class ReplicaSet implements Partitions {
   start(image: MetadataImage): void {
     const { io, storage, replicator, nodeId } = this.#dependencies;
     this.#previousEpoch = image.brokers.get(nodeId)?.brokerEpoch;
-    this.#checkDirectories(image);
+    this.#checkBrokers(image);
     this.#tieringInputs = tieringInputs(image);
     for (const topic of image.topics.values()) {
       if (replicator === undefined && this.#count >= OPENED_PER_TURN) this.#postpone(topic);
@@ -136,7 +133,7 @@ export class ReplicaSet implements Partitions {
    */
   apply(delta: MetadataDelta, image: MetadataImage): void {
     const wasRegistered = this.isRegistered;
-    if (delta.brokersChanged) this.#checkDirectories(image);
+    if (delta.brokersChanged) this.#checkBrokers(image);
     for (const topic of delta.topicsDeleted) this.#close(topic);
     for (const topic of delta.topicsCreated) this.#sync(topic);
     for (const topic of delta.topicsChanged) this.#sync(topic);
@@ -165,13 +162,12 @@ export class ReplicaSet implements Partitions {
     await Promise.allSettled(this.#deletions);
   }
 
-  /** Finds out which brokers have lost their data: this one, or others that have registered with a new data directory. */
-  #checkDirectories({ brokers }: MetadataImage): void {
+  /** Finds out which brokers have registered again, and whether this one has lost its data. */
+  #checkBrokers({ brokers }: MetadataImage): void {
     const { nodeId, storage, replicator } = this.#dependencies;
-    for (const { id, directoryId } of brokers.values()) {
-      const before = this.#directories.get(id) ?? ZERO_UUID;
-      this.#directories.set(id, directoryId);
-      if (before !== ZERO_UUID && before !== directoryId) replicator?.followerReplaced(id, this.all());
+    for (const { id, brokerEpoch } of brokers.values()) {
+      if ((this.#brokerEpochs.get(id) ?? brokerEpoch) !== brokerEpoch) replicator?.followerRestarted(id, this.all());
+      this.#brokerEpochs.set(id, brokerEpoch);
     }
     if (brokers.get(nodeId)?.brokerEpoch !== this.#previousEpoch) this.#previousEpoch = undefined;
     const registered = brokers.get(nodeId)?.directoryId ?? ZERO_UUID;

@@ -1,7 +1,7 @@
 /** Copies the records of the partitions that this node leads to their followers, and keeps the in-sync replicas up to date. */
 import type { PeerNetwork } from "../peers/mod.ts";
 import type { NodeId, TopicIdPartition } from "../protocol/mod.ts";
-import { isMoving, type ShorterLog } from "../state/mod.ts";
+import { isMoving } from "../state/mod.ts";
 import { ByteBucket, type CopyRates, UNLIMITED_RATES } from "./leader/copy_throttle.ts";
 import { Departure } from "./leader/departure.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
@@ -9,7 +9,6 @@ import { defaultSenderSettings, FollowerSender, type SenderEvents, type SenderSe
 import { FollowerProgress } from "./leader/follower_progress.ts";
 import { SlowFollowerCheck } from "./leader/slow_follower_check.ts";
 import { InSyncChanges, type InSyncController } from "./leader/in_sync_changes.ts";
-import { findShorterLogs } from "./comparison/log_comparison.ts";
 import { OutdatedMetadata } from "./outdated_metadata.ts";
 import type { LocalPartition, ReplicationListener } from "./partition/partition.ts";
 import { RemoteReplicas } from "./comparison/remote_replicas.ts";
@@ -56,7 +55,8 @@ export class Replicator implements ReplicationListener {
         if (partition.highWatermark < partition.logEndOffset) this.committed();
         if (next >= partition.logEndOffset) this.#inSync.approached(partition, follower);
         const { image } = partition;
-        if (image.isr.length < image.replicas.length || isMoving(image) || partition.isHandoverPlanned) this.#inSync.check(partition);
+        const isIncomplete = image.isr.length < image.replicas.length || image.doubtful !== undefined;
+        if (isIncomplete || isMoving(image) || partition.isHandoverPlanned) this.#inSync.check(partition);
         this.departure.check(partition);
       },
       lost: (partition, follower) => {
@@ -85,12 +85,6 @@ export class Replicator implements ReplicationListener {
       },
     });
     this.remote = new RemoteReplicas(io, this.#senders);
-  }
-
-  /** Returns the partitions in which other replicas have more records. Call this once, before the broker registers. */
-  shorterLogs(partitions: Iterable<LocalPartition>): Promise<readonly ShorterLog[]> {
-    const { context: { io, roundTrips }, nodeId } = this.#network;
-    return findShorterLogs(io, nodeId, [...this.#senders.values()], partitions, roundTrips.longestMs);
   }
 
   /** Starts or stops replicating a partition after its leader or replicas have changed. */
@@ -125,10 +119,10 @@ export class Replicator implements ReplicationListener {
   }
 
   /**
-   * Forgets what a follower has reported, because it has registered with a new data directory. The connection to its previous process may
-   * still seem open. With the old reports, the follower would join the in-sync replicas again without any records.
+   * Forgets what a follower has reported, because it has registered again. The connection to its previous process may still seem open.
+   * With the old reports, the follower would count as in sync with records that it has lost.
    */
-  followerReplaced(follower: NodeId, partitions: Iterable<LocalPartition>): void {
+  followerRestarted(follower: NodeId, partitions: Iterable<LocalPartition>): void {
     const sender = this.#senders.get(follower);
     if (sender === undefined) return;
     for (const partition of partitions) {

@@ -102,7 +102,16 @@ export type ReplacementFault =
    */
   | NodeFault & Lasting & { readonly kind: "oldCopy"; readonly ageMs: number; readonly othersDownMs: number }
   /** One bit flips in a file that the node reads when it starts: the WAL, the checkpoint, Raft's files or the state of other nodes. */
-  | NodeFault & Lasting & { readonly kind: "startFileRot" };
+  | NodeFault & Lasting & { readonly kind: "startFileRot" }
+  /** The last frame of the WAL gets a wrong bit, or is overwritten with zeros. It then looks like a write that the failure has interrupted. */
+  | NodeFault & Lasting & { readonly kind: "lastFrameRot" }
+  | NodeFault & Lasting & { readonly kind: "lostCheckpoint" };
+
+/** The replacements after which the disk still has files. */
+export const FORGETFUL_DISKS = ["oldCopy", "startFileRot", "lastFrameRot", "lostCheckpoint"] as const;
+
+export const isReplacement = (fault: Fault): fault is ReplacementFault =>
+  fault.kind === "newDisk" || FORGETFUL_DISKS.some((kind) => kind === fault.kind);
 
 /** A segment or index of a running node of a cluster gets a changed byte, becomes shorter or disappears (`cluster/file_damage.ts`). */
 export type DamageFault = NodeFault & { readonly kind: "damage" };

@@ -123,6 +123,8 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   newDisk: ["node", "forMs"],
   oldCopy: ["node", "forMs", "ageMs", "othersDownMs"],
   startFileRot: ["node", "forMs"],
+  lastFrameRot: ["node", "forMs"],
+  lostCheckpoint: ["node", "forMs"],
   reset: ["node"],
   cut: ["from", "to", "forMs"],
   leaderCut: ["messages", "forMs"],

@@ -22,6 +22,7 @@ export { type BatchSource, firstAtOrAfter, largestTimestamp } from "./log/timest
 export { isSequenceBefore } from "./log/producers/sequences.ts";
 export { NodeStorage } from "./node_storage.ts";
 export { RETIRED, type Witness } from "./directory/witness.ts";
+export { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, readFrameHeader } from "./wal/frame.ts";
 export { TopicNameLog } from "./topic_name_log.ts";
 
 const REBUILD = "it is rebuilt from all segments. Segments that were lost too are detected only if another node has a replica. " +

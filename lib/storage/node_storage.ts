@@ -40,6 +40,10 @@ export class NodeStorage implements Storage {
   readonly witness: Witness;
   /** Value of `walSequence` at the end of the recovery. */
   recoveredSequence = 0;
+  /** The epoch with which this process has registered its broker. A clean stop stores it. */
+  brokerEpoch: number | undefined;
+  /** The `brokerEpoch` of the previous process, if that has stopped cleanly. Otherwise the end of the WAL may be missing. */
+  cleanEpoch: number | undefined;
   /** Number of WAL bytes that were replayed at startup. */
   replayedBytes = 0;
   /** Resolves when the directories of all logs have been checked after the start. */
@@ -106,6 +110,7 @@ export class NodeStorage implements Storage {
       logs: () => this.#logs.values(),
       find: (topicId, partition) => this.log(topicId, partition),
       walPosition: () => this.#wal!.position,
+      brokerEpoch: () => this.brokerEpoch,
       syncDirectories: (logs) => this.#logDependencies.syncs.run(() => syncFreshDirectories(io, `${directory}/topics`, logs)),
       flush: (isUrgent) => this.#writeback.flush(isUrgent),
       // Write no checkpoint after a failed sync: the next sync could report success although data was lost.
@@ -306,6 +311,7 @@ export class NodeStorage implements Storage {
     }, manifest);
     for (const log of this.#logs.values()) log.repair.endRecovery();
     const { file, at, replayedFrames, replayedBytes, replayedAppends, generations, oldGenerations } = recovered;
+    this.cleanEpoch = recovered.isClean ? manifest?.brokerEpoch : undefined;
     this.replayedBytes = replayedBytes;
     this.recoveredSequence = at.sequence;
     this.#generations = [...generations];
@@ -331,7 +337,7 @@ export class NodeStorage implements Storage {
     this.#writeback.endRecovery();
     // Fail the start if recovery could not write a segment. Later write failures stop the node.
     this.#writeback.check();
-    this.raft.start((write, becameDurable) => this.#record(write, becameDurable, true), () => this.health.state === "full");
+    this.raft.start((write, becameDurable) => this.#recordForRaft(write, becameDurable), () => this.health.state === "full");
     // Count replayed bytes for the next checkpoint, like new ones. Otherwise a node that is killed repeatedly would replay more at each
     // start.
     if (replayedFrames > 0) {
@@ -490,6 +496,15 @@ export class NodeStorage implements Storage {
       if (isUrgent) this.#wal!.recordUrgent(write, done);
       else this.#wal!.record(write, done);
     });
+  }
+
+  /**
+   * In a cluster, resolves only when a later frame is durable, too. Recovery takes a damaged last frame for a torn write, and the node
+   * would silently forget a vote or an entry that it has confirmed (decision 91).
+   */
+  async #recordForRaft(write: (group: GroupCommit) => void, becameDurable?: () => void): Promise<void> {
+    await this.#record(write, becameDurable, true);
+    if (this.#settings.isInCluster) await this.#record(() => {}, undefined, true);
   }
 
   /** Writes the deletion of a closed log to the WAL, then renames the log's directory and frees its memory. */

@@ -20,11 +20,11 @@ test("the controller elects at most a thousand preferred leaders at once, and th
     return await result;
   };
   const returning = { id: nodeId(2), rack: null, endpoints: [] };
-  await finish(controller.registerBroker(returning, deadline()));
+  const cleanEpoch = await finish(controller.registerBroker(returning, deadline()));
   const assignments = Array.from({ length: PARTITIONS / 2 }, (_, partition) => ({ partition, replicas: [nodeId(2), nodeId(1)] }));
   await finish(controller.createTopics([topic("a", { assignments }), topic("b", { assignments })], false, deadline()));
   // A broker that registers again has restarted, and loses its leaderships.
-  await finish(controller.registerBroker(returning, deadline()));
+  await finish(controller.registerBroker({ ...returning, cleanEpoch }, deadline()));
   const led = () =>
     [...controller.image.topics.values()].flatMap(({ partitions }) => partitions).filter(({ leader }) => leader === 2).length;
   const counts = new Set([led()]);

@@ -71,8 +71,8 @@ export async function valuesOf({ bootstrapServers }: TestCluster, count: number,
 }
 
 /** Waits for a state of the background work, which has no event. Checks it after each tick of the cluster's timers. */
-export async function untilTrue(cluster: TestCluster, condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise<void>((resolve) => cluster.node(1).services.io.timers.after(1, resolve));
+export async function untilTrue(cluster: TestCluster, condition: () => boolean, runningNode = 1): Promise<void> {
+  while (!condition()) await new Promise<void>((resolve) => cluster.node(runningNode).services.io.timers.after(1, resolve));
 }
 
 async function contentOf(log: StoredLog, segment: Segment): Promise<Uint8Array> {

@@ -58,6 +58,7 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   cancelRemoval: ["POST /v1/removals/cancel", [ofCluster("alter")], { nodes: [9] }, 404],
   removeVoter: ["DELETE /v1/quorum/voters/3", [ofCluster("alter")]],
   addVoter: ["PUT /v1/quorum/voters/3", [ofCluster("alter")]],
+  previewElections: ["POST /v1/elections/preview", [ofCluster("alter")], {}],
   electLeaders: ["POST /v1/elections", [ofCluster("alter")], {}],
   createTopics: ["POST /v1/topics", [ofTopic("create", "a"), ofTopic("create", "b")], { topics: [{ name: "a" }, { name: "b" }] }],
   ensureTopic: ["PUT /v1/topics/c", [ofTopic("create", "c")], {}],

@@ -2,8 +2,15 @@
 import type { KafkaServer, Readiness, Services } from "../../broker/mod.ts";
 import type { Bucket } from "../../bucket/mod.ts";
 import { cleanupDefaults, formatAddress, isLoopback, type Listener, resolveTopicConfig } from "../../config/mod.ts";
-import { effectiveMinInSync, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
-import { hasTieredPartitions, isUnderReplicated, originalReplicas, type PartitionImage, type TopicImage } from "../../state/mod.ts";
+import { effectiveMinInSync, type NodeId, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
+import {
+  COMPARED_LOGS_MIN,
+  hasTieredPartitions,
+  isUnderReplicated,
+  originalReplicas,
+  type PartitionImage,
+  type TopicImage,
+} from "../../state/mod.ts";
 import { DiskSpace } from "../metrics/disk_space.ts";
 import {
   type BrokerFacts,
@@ -170,10 +177,13 @@ function metadataFacts({ controller, settings }: Services): MetadataFacts {
     for (const partition of impaired) {
       const { leader, replicas, isr, elr } = partition;
       const missing = originalReplicas(partition).filter((id) => !isr.includes(id));
-      const isElectable = replicas.some((id) => image.brokers.get(id)?.fenced === false);
+      const isActive = (id: NodeId) => image.brokers.get(id)?.fenced === false;
+      // A running replica that has crashed waits for a second eligible one. With two of them, the election is a matter of moments.
+      const awaited = elr.every(isActive) ? elr : elr.filter((id) => !isActive(id));
+      const isElectable = replicas.some(isActive) && elr.filter(isActive).length < COMPARED_LOGS_MIN;
       if (leader !== -1) {
         (isr.length < effectiveMinInSync(minInSync, partition) ? underMinInSync : underReplicated).add(topic, partition, missing);
-      } else if (elr.length > 0) leaderless.add(topic, partition, elr, isElectable);
+      } else if (elr.length > 0) leaderless.add(topic, partition, awaited, isElectable);
       else lost.add(topic, partition, replicas, isElectable);
     }
   }

@@ -464,7 +464,7 @@ function* partitions(cluster: Cluster): Iterable<Finding> {
       impact: "These partitions have no leader, and cannot be read or written",
       fixes: [
         ...down.length > 0 ? [fix(`Start ${nodesText(down)} with the data that is left, even if that is an empty directory`)] : [],
-        ...uncleanElection(lost, "Continue with the records that a running replica has. This loses all others, even acknowledged ones"),
+        ...uncleanElection(lost, "Continue with the best log that a running replica has. This loses all others, even acknowledged ones"),
       ],
     };
   }
@@ -474,10 +474,10 @@ function* partitions(cluster: Cluster): Iterable<Finding> {
       severity: "error",
       nodes: leaderless.nodes,
       problem: `There is no leader for ${sampleText(leaderless, "partition")}`,
-      impact: "These partitions cannot be read or written. They continue without a loss when a replica with all records returns",
+      impact: "These partitions cannot be read or written. They continue without a loss when the replicas that were last in sync return",
       fixes: [
         fix(`Bring ${nodesText(leaderless.nodes)} back: see the other findings`),
-        ...uncleanElection(leaderless, "Only if that is impossible, let another replica lead. This loses acknowledged records"),
+        ...uncleanElection(leaderless, "Only if that is impossible, let the best running replica lead. This can lose acknowledged records"),
       ],
     };
   }

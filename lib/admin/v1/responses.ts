@@ -81,6 +81,7 @@ export type HangingTransactions = Json<typeof hangingTransactions.HangingTransac
 export type ClusterHistory = Json<typeof history.ClusterHistory>;
 export type TopicThroughput = Json<typeof history.TopicThroughput>;
 export type UnderReplicatedPage = Json<typeof leaders.UnderReplicatedPage>;
+export type ElectionPreview = Json<typeof leaders.ElectionPreview>;
 export type Elections = Json<typeof leaders.Elections>;
 export type Logs = Json<typeof logs.Logs>;
 export type MovePage = Json<typeof moves.MovePage>;

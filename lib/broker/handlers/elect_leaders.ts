@@ -1,7 +1,7 @@
 /**
  * ElectLeaders, versions 0-2 (KIP-460).
  * - A preferred election makes the partition's first replica the leader.
- * - An unclean election picks any available replica for a leaderless partition, and may lose records.
+ * - An unclean election picks the running replica with the best log for a leaderless partition, and may lose records.
  * - A null topic list selects all partitions that need an election. The response still has an entry for every topic.
  */
 import { ElectLeaders, type ElectLeadersRequest, type ElectLeadersResponse, errorCode } from "../../protocol/mod.ts";

@@ -95,13 +95,15 @@ export class Membership {
     this.#watching = controller.onApplied(() => this.#check());
   }
 
-  async register(broker: BrokerRegistration, deadline: Deadline): Promise<void> {
+  /** Resolves to the new broker epoch. */
+  async register(broker: BrokerRegistration, deadline: Deadline): Promise<number> {
     const registered = (brokerEpoch: number): void => {
       this.#brokerEpoch = brokerEpoch;
       this.#check();
     };
     // If the disk stalls now, this node cannot apply its registration. It still needs the broker epoch to ask to be fenced.
     registered(await this.#controller.registerBroker(broker, deadline, registered));
+    return this.#brokerEpoch!;
   }
 
   setDisk(disk: DiskState): void {

@@ -1,12 +1,13 @@
 /**
- * Reads from the replicas on other nodes, whether they lead or follow: copies for a repair, and checksums for a comparison (decision 37).
- * The requests share the connections that carry replicated records.
+ * Reads from the replicas on other nodes, whether they lead or follow: copies for a repair, checksums for a comparison (decision 37),
+ * and log ends for an election. The requests share the connections that carry replicated records.
  */
 import type { OutgoingConnection } from "../../peers/mod.ts";
 import { type Deadline, DeadlineExceeded, InvariantBroken, type Io } from "../../io/mod.ts";
 import type { Draft, Infer, NodeId, TopicIdPartition } from "../../protocol/mod.ts";
+import type { LogEnd } from "../../state/mod.ts";
 import type { LogDigest, PartitionLog, ReplicaCopy } from "../../storage/types.ts";
-import { DigestReplica, ReadReplica } from "../messages.ts";
+import { DigestReplica, LogEnds, type LogEndsQuery, ReadReplica } from "../messages.ts";
 
 /** Timeout of a request for a copy. The node then asks the next replica. */
 const COPY_MS = 10_000;
@@ -55,6 +56,16 @@ export class RemoteReplicas {
       (connection, done, lost) => connection.request(DigestReplica, { topicId, partition, fromOffset, endOffset }, done, lost),
     );
     return typeof response === "string" ? response : response.problem ?? response;
+  }
+
+  /** Calls `ReplicaReceiver.logEnds` on a node. If the node does not answer, resolves to an empty list. */
+  async logEnds(node: NodeId, partitions: LogEndsQuery, deadline: Deadline): Promise<readonly LogEnd[]> {
+    const response = await this.#call<Infer<typeof LogEnds.response>>(
+      node,
+      deadline,
+      (connection, done, lost) => connection.request(LogEnds, { partitions }, done, lost),
+    );
+    return typeof response === "string" ? [] : response.partitions;
   }
 
   async #call<Response>(

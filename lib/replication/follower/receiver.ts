@@ -4,17 +4,16 @@
  */
 import type { IncomingConnection, PeerNetwork, PurposeHandler } from "../../peers/mod.ts";
 import { BufferPool, type BufferRef, type Io } from "../../io/mod.ts";
-import { decode, DecodeError, type Reader, type RequestPrefix, type TopicIdPartition, type Uuid } from "../../protocol/mod.ts";
+import { decode, DecodeError, type Reader, type RequestPrefix, type Uuid } from "../../protocol/mod.ts";
+import type { LogEnd } from "../../state/mod.ts";
 import { PURPOSE } from "../leader/sender.ts";
-import { COPY_RESULTS, type CopyResult, DigestReplica, type LogEnd, LogEnds, ReadReplica, Replicate } from "../messages.ts";
+import { COPY_RESULTS, type CopyResult, DigestReplica, LogEnds, type LogEndsQuery, ReadReplica, Replicate } from "../messages.ts";
 import type { LocalPartition } from "../partition/partition.ts";
 import { answerDigest, answerRead } from "../comparison/remote_replicas.ts";
 
 /** The partitions of this node. */
 export interface ServedReplicas {
   byId(topicId: Uuid, partition: number): LocalPartition | null;
-  /** Whether this node has lost or forgotten data, and the metadata does not show that yet. */
-  readonly hasLostData: boolean;
   /** Whether the metadata has the registration of this process. */
   readonly isRegistered: boolean;
 }
@@ -23,14 +22,12 @@ export interface ServedReplicas {
 const IDLE_BYTES_MAX = 16 << 20;
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
 const FAILED: CopyResult = { ...BUSY, result: "failed" };
-const NO_LOG: LogEnd = { epoch: -1, endOffset: -1 };
+const NO_LOG: LogEnd = { epoch: -1, endOffset: -1, isDamaged: false };
 
 export class ReplicaReceiver implements PurposeHandler {
   readonly buffers: BufferPool;
   readonly #io: Io;
   #replicas: ServedReplicas | null = null;
-  /** Answers to `LogEnds` requests that wait for `serve`, at most one per connection. */
-  readonly #postponed = new Map<IncomingConnection, () => void>();
   /** Returns whether this node must not join the ISR of a partition, even if it has all records. The leader then tries again later. */
   staysOutOfSync: (partition: LocalPartition) => boolean = () => false;
   isDiskFull: () => boolean = () => false;
@@ -45,14 +42,10 @@ export class ReplicaReceiver implements PurposeHandler {
   /** Starts accepting records. Before this call, the receiver answers `busy` for every partition, which makes the leaders retry. */
   serve(replicas: ServedReplicas): void {
     this.#replicas = replicas;
-    for (const answer of this.#postponed.values()) answer();
-    this.#postponed.clear();
   }
 
   onOpen(): void {}
-  onClose(connection: IncomingConnection): void {
-    this.#postponed.delete(connection);
-  }
+  onClose(): void {}
 
   onRequest(
     connection: IncomingConnection,
@@ -67,7 +60,9 @@ export class ReplicaReceiver implements PurposeHandler {
         ? answerRead(this.#io, log, range).then((response) => connection.respond(ReadReplica, correlationId, response))
         : answerDigest(this.#io, log, range).then((response) => connection.respond(DigestReplica, correlationId, response)));
     }
-    if (apiKey === LogEnds.key) return this.#sendLogEnds(connection, correlationId, decode(LogEnds.request, apiVersion, body).partitions);
+    if (apiKey === LogEnds.key) {
+      return connection.respond(LogEnds, correlationId, { partitions: this.logEnds(decode(LogEnds.request, apiVersion, body).partitions) });
+    }
     if (apiKey !== Replicate.key) throw new DecodeError("request header", "apiKey", `${apiKey} is unknown`, 0);
     const { partitions } = decode(Replicate.request, apiVersion, body);
     const results: CopyResult[] = [];
@@ -85,7 +80,7 @@ export class ReplicaReceiver implements PurposeHandler {
       const partition = this.#replicas?.byId(item.topicId, item.partition) ?? null;
       hasConsumers[at] = partition?.hasConsumers ?? false;
       isFull[at] = partition?.settings.log.localRetention !== undefined && this.isDiskFull();
-      // The registration removes an unverified log from the in-sync replicas. Only then may it be emptied, if that is necessary.
+      // The registration makes an unverified log doubtful. Only then may it be emptied, if that is necessary.
       const isBusy = partition === null || partition.isUnverified && !this.#replicas!.isRegistered;
       const copied = results[at] = isBusy ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, bufferRef);
       if (copied.result !== "copied") done();
@@ -100,13 +95,11 @@ export class ReplicaReceiver implements PurposeHandler {
     done();
   }
 
-  #sendLogEnds(connection: IncomingConnection, correlationId: number, keys: readonly TopicIdPartition[]): void {
-    const replicas = this.#replicas;
-    if (replicas === null) return void this.#postponed.set(connection, () => this.#sendLogEnds(connection, correlationId, keys));
-    const partitions = keys.map((key) => {
-      const partition = replicas.hasLostData ? null : replicas.byId(key.topicId, key.partition);
-      return partition === null || partition.mustResign || partition.isUnverified ? NO_LOG : partition.logEnd;
+  /** Returns the ends of this node's logs. A replica that knows the given state of its partition takes no more records from a former leader. */
+  logEnds(partitions: LogEndsQuery): readonly LogEnd[] {
+    return partitions.map(({ topicId, partition, partitionEpoch }) => {
+      const replica = this.#replicas?.byId(topicId, partition);
+      return replica?.image.partitionEpoch === partitionEpoch && this.#replicas!.isRegistered ? replica.logEnd : NO_LOG;
     });
-    connection.respond(LogEnds, correlationId, { partitions });
   }
 }

@@ -5,7 +5,7 @@
  */
 import { type Io, stopIfBroken } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import { type InSyncChange, isMoving, mayElectPreferred, mayEndMove, type PartitionImage, type Row } from "../../state/mod.ts";
+import { type InSyncChange, isDoubtful, isMoving, mayElectPreferred, mayEndMove, type PartitionImage, type Row } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import type { LocalPartition } from "../partition/partition.ts";
 
@@ -20,7 +20,7 @@ export interface InSyncController {
 /** Returns whether a follower has been behind the leader for too long. */
 export type IsTooSlow = (partition: LocalPartition, follower: NodeId) => boolean;
 
-type Change = Pick<InSyncChange, "isr" | "endsMove" | "electsPreferred">;
+type Change = Pick<InSyncChange, "isr" | "matched" | "endsMove" | "electsPreferred">;
 
 const RETRY_MS = 200;
 /** Maximum number of partitions in one ISR change request to the controller. */
@@ -87,6 +87,8 @@ export class InSyncChanges {
     if (!mayElectPreferred(image)) this.#elections.delete(partition);
     // The controller elects no leader in a request that changes the in-sync replicas.
     const isr = this.#next(partition);
+    const matched = matchedOf(partition, isr ?? image.isr);
+    if (matched.length > 0) return { isr: isr ?? image.isr, matched };
     if (isr !== null) return { isr, ...endsMove(partition, isr) && { endsMove: true } };
     const unchanged = { isr: image.isr };
     const isMoveDone = endsMove(partition, image.isr);
@@ -101,23 +103,24 @@ export class InSyncChanges {
 
   /** Returns the in-sync replicas that the partition should have, or null if nothing must change. */
   #next(partition: LocalPartition): readonly NodeId[] | null {
-    const { leader, isr, elr, replicas } = partition.image;
+    const { image, highWatermark, mustResign } = partition;
+    const { leader, isr, elr, replicas } = image;
     let isChanged = false;
     const next: NodeId[] = [];
     for (const id of replicas) {
       const isInSync = isr.includes(id);
-      const isWanted = id === leader || !this.#isTooSlow(partition, id) &&
+      const hasLostRecords = isDoubtful(image, id) && (partition.followerEnd(id) ?? Infinity) < highWatermark;
+      const isWanted = id === leader || !this.#isTooSlow(partition, id) && !hasLostRecords &&
           (isInSync || partition.mayJoinIsr(id) && this.#controller.isActive(id));
       if (isWanted) next.push(id);
       if (isWanted !== isInSync) isChanged = true;
     }
     // A leader with a damaged log removes itself from the in-sync replicas, so that another replica becomes leader. It adds no followers,
     // because it may not know which records are committed.
-    const { mustResign } = partition;
-    const others = mustResign ? next.filter((id) => id !== leader && isr.includes(id)) : [];
+    const others = mustResign ? next.filter((id) => id !== leader && isr.includes(id) && !isDoubtful(image, id)) : [];
     if (others.length > 0) return others;
-    // If it is the only in-sync replica, an empty list asks the controller to elect an eligible leader replica.
-    if (mustResign && isr.length === 1 && elr.some((id) => this.#controller.isActive(id))) return [];
+    // Without such followers, an empty list asks the controller to choose among the other eligible replicas.
+    if (mustResign && [...isr, ...elr].some((id) => id !== leader && this.#controller.isActive(id))) return [];
     return isChanged ? next : null;
   }
 
@@ -175,6 +178,11 @@ export class InSyncChanges {
     this.#isRequesting = false;
     this.#schedule(retryMs);
   }
+}
+
+/** Returns the doubtful followers in `isr` that have shown that they have all committed records. */
+function matchedOf(partition: LocalPartition, isr: readonly NodeId[]): readonly NodeId[] {
+  return partition.image.doubtful?.filter((id) => isr.includes(id) && partition.mayJoinIsr(id) && !partition.mustResign) ?? [];
 }
 
 /**

@@ -107,7 +107,6 @@ export class FollowerSender {
   #throttleTimer: Timer | null = null;
   readonly #events: SenderEvents;
   readonly #slowCheck: SlowFollowerCheck;
-  #onConnected: (() => void) | null = null;
   #inFlightBytes = 0;
   #inFlightRequests = 0;
   /** Number of segment file reads that are in progress, or whose records have not been sent yet. */
@@ -128,7 +127,6 @@ export class FollowerSender {
       onOpen: () => {
         for (const { throttle } of this.#followed.values()) throttle.restart();
         this.#slowCheck.connected();
-        this.#onConnected?.();
         this.#schedule();
       },
       onWritable: () => this.#schedule(),
@@ -160,14 +158,6 @@ export class FollowerSender {
 
   get isUnreachable(): boolean {
     return this.#slowCheck.isUnreachable;
-  }
-
-  /** Lets the comparison of logs use the connection. See `ComparedNode`. */
-  whileConnected(use: (connection: OutgoingConnection) => void): { cancel(): void } {
-    const connection = this.#connection;
-    this.#onConnected = () => use(connection);
-    if (connection.isOpen) this.#onConnected();
-    return { cancel: () => void (this.#onConnected = null) };
   }
 
   /** Returns whether the follower has been behind or unreachable for too long. */
@@ -431,8 +421,8 @@ function hasNews(partition: LocalPartition, progress: FollowerProgress, follower
   const { highWatermark, localStartOffset, logEndOffset, image } = partition;
   if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < localStartOffset;
   // The logs of a new topic are all empty. Thousands of topics may be created at once, so compare them only after the first append.
-  // A move ends only after the followers that it removes have answered.
-  return logEndOffset > 0 || !image.isr.includes(follower) || image.removing !== undefined;
+  // A move ends only after the followers that it removes have answered, and so does a doubt.
+  return logEndOffset > 0 || !image.isr.includes(follower) || image.removing !== undefined || image.doubtful !== undefined;
 }
 
 /** Returns the offset after the last record in `chunks`, or `next` if `chunks` has no records. */

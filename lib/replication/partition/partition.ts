@@ -12,7 +12,7 @@ import {
   leaderEpochOf,
   validateProduceBatch,
 } from "../../protocol/records/mod.ts";
-import { isMoving, type PartitionImage, type PartitionTier } from "../../state/mod.ts";
+import { isMoving, type LogEnd, type PartitionImage, type PartitionTier } from "../../state/mod.ts";
 import type {
   AbortedRange,
   ActiveProducer,
@@ -27,7 +27,7 @@ import { Deletions, deletionTarget } from "./deletions.ts";
 import { appendRefusal, MARKER_ERRORS } from "../errors.ts";
 import { FirstBatches } from "./first_batches.ts";
 import { FollowerLog } from "../follower/follower_log.ts";
-import type { CopyResult, LeaderRecords, LogEnd } from "../messages.ts";
+import type { CopyResult, LeaderRecords } from "../messages.ts";
 import { readableEnd } from "./partition_reads.ts";
 import { type PartitionInput, PartitionState } from "./partition_state.ts";
 import { accepted, checkProducerBatch, refused } from "./producer_batch.ts";
@@ -217,10 +217,10 @@ export class LocalPartition implements Partition {
   get logEndOffset(): number {
     return this.#log.logEndOffset;
   }
-  /** End of the records that may be committed. Only a leader knows that its later records are not. */
+  /** The end of the log, for an election. An offline log counts as empty, because it cannot be read. */
   get logEnd(): LogEnd {
-    const endOffset = this.isLeader && this.isHighWatermarkCurrent ? this.highWatermark : this.#log.logEndOffset;
-    return { epoch: this.#log.epochAt(endOffset - 1), endOffset };
+    const endOffset = this.isDamaged ? 0 : this.#log.logEndOffset;
+    return { epoch: this.#log.epochAt(endOffset - 1), endOffset, isDamaged: this.mustResign || this.isUnverified };
   }
   get purgeOffset(): number {
     return this.#log.purgeOffset;
@@ -477,7 +477,8 @@ export class LocalPartition implements Partition {
     if (leaderEpoch < this.leaderEpoch || this.isLeader) return { result: "outdated", endOffset: -1, epoch: this.leaderEpoch };
     this.#tombstones.leaderReported(leader.outOfSyncEpoch);
     const endBefore = this.#log.logEndOffset;
-    const copied = this.#followerLog.copy(leader, bufferRef, this.#state.mayEmptyLog(endBefore, highWatermark), this.#image.uncleanEpoch);
+    const mayEmpty = this.isUnverified || this.#state.mayEmptyLog(endBefore, highWatermark);
+    const copied = this.#followerLog.copy(leader, bufferRef, mayEmpty, this.#image.uncleanEpoch);
     if (copied.result === "copied") {
       if (this.#log.logEndOffset > endBefore) this.#readableBytes.appended(this.#log.logEndOffset, leader.records.length);
       this.#step({ kind: "leaderCommitted", highWatermark, end: copied.endOffset });

@@ -1,7 +1,8 @@
 /** The brokers of a simulation: one, or several that form a cluster. Each runs on its own machine with its own disk. */
 import { rescue, type RunningNode } from "../../node/mod.ts";
-import type { MetadataDelta } from "../../state/mod.ts";
+import { type MetadataDelta, VERSION_LEVELS, versionLevel } from "../../state/mod.ts";
 import { damageLeft, FileDamage, type NodeWithDisk } from "../cluster/file_damage.ts";
+import { damageStartFiles } from "../cluster/start_files.ts";
 import { nextLevelMax, watchVersionLevel } from "../cluster/upgrades.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import type { HistoryEvent } from "../history.ts";
@@ -31,6 +32,8 @@ export interface NodesOptions {
 
 /** With its default settings, a cluster acknowledges a record when this many nodes have it on their disks. */
 const COPIES_MIN = 2;
+/** Interval at which a fault that must wait is tried again. */
+const RETRY_MS = 20;
 
 export class Nodes {
   readonly #world: World;
@@ -42,6 +45,8 @@ export class Nodes {
   readonly #mayExit: boolean;
   /** Numbers of the nodes that are known to have become Raft voters. */
   readonly #voters = new Set<number>();
+  /** The highest version level that a node has applied. */
+  #level = 0;
   /** The disk that was erased, and the ids of the records that were durable on it at that moment. Null if no disk was lost. */
   #lost: { readonly disk: PageCacheDisk; readonly recordIds: ReadonlySet<string> } | null = null;
 
@@ -61,9 +66,12 @@ export class Nodes {
       const supervised = new SupervisedNode(world, new Machine(world, name, disk, network), settings, tuning, (node) => {
         watchVersionLevel(world, node);
         if (nodes > 1) node.controller.onApplied((delta) => this.#changed(delta));
-        const noteVoter = () => void (node.controller.core.status.isLearner || this.#voters.add(at + 1));
-        node.controller.onApplied(noteVoter);
-        noteVoter();
+        const noteProgress = (): void => {
+          if (!node.controller.core.status.isLearner) this.#voters.add(at + 1);
+          this.#level = Math.max(this.#level, versionLevel(node.controller.image));
+        };
+        node.controller.onApplied(noteProgress);
+        noteProgress();
         onStarted(node);
       });
       if (at >= founders) supervised.membership = "not yet";
@@ -143,10 +151,8 @@ export class Nodes {
    * Restarts a node without some of its data. Does nothing until all nodes are voters, because the others must form a majority without it.
    * Also does nothing the second time, because two such disks may have had the only copies of a record.
    * @param recordIds the ids of all records that the clients have created so far.
-   * @param whenWhole calls its argument after a delay, once all nodes run and are in sync. A node that returns with old data is only noticed
-   * if one of the others knows better (decision 35).
    */
-  replaceDisk(fault: ReplacementFault, recordIds: readonly string[], whenWhole: (afterMs: number, inject: () => void) => void): void {
+  replaceDisk(fault: ReplacementFault, recordIds: readonly string[], horizonMs: number): void {
     const { supervised, disk } = this.#nodes[fault.node - 1]!;
     const fail = (): boolean => {
       const hasLearners = this.#nodes.some((node, at) => node.supervised.membership === "member" && !this.#voters.has(at + 1));
@@ -157,16 +163,27 @@ export class Nodes {
     };
     if (fault.kind === "newDisk") return void (fail() && (supervised.needsStoreToStart = true, disk.erase()));
     const copy = fault.kind === "oldCopy" ? disk.copyFiles() : null;
-    whenWhole(fault.kind === "oldCopy" ? fault.ageMs : 0, () => {
-      if (disk.freeBytes === 0 || !fail()) return;
-      if (fault.kind === "startFileRot") {
+    const copiedRaft = raftStateOf(supervised.running);
+    // An old copy that makes a majority forget committed metadata is beyond the promise of the fault model.
+    const keepsMetadata = (): boolean => {
+      const own = raftStateOf(supervised.running);
+      return own !== null && (own === copiedRaft || this.#members.every((node) => raftStateOf(node.supervised.running) === own));
+    };
+    const inject = (): void => {
+      if (this.#world.now > horizonMs) return;
+      const isCovered = this.#level >= VERSION_LEVELS.faultModel && (copy === null || keepsMetadata());
+      if (!isCovered || disk.freeBytes === 0) return void this.#world.after(RETRY_MS, "fault.waits", null, inject);
+      if (!fail()) return;
+      if (fault.kind !== "oldCopy") {
         supervised.needsOthersToStart = true;
-        return disk.flipBit((path) => START_FILE.test(path));
+        return damageStartFiles(disk, fault.kind);
       }
       disk.restoreFiles(copy!);
       const others = fault.othersDownMs === 0 ? [] : this.#nodes.filter((node) => node.disk !== disk);
       for (const other of others) other.supervised.apply({ ...fault, kind: "kill", forMs: fault.othersDownMs });
-    });
+    };
+    if (fault.kind === "oldCopy") this.#world.after(fault.ageMs, "fault.waits", null, inject);
+    else inject();
   }
 
   /** Takes the power from all nodes for ever. */
@@ -279,5 +296,7 @@ const isOfProcess = (fault: ProcessFault | DiskFault): fault is ProcessFault => 
  */
 const canRot = (path: string): boolean => path.includes("/topics/");
 
-/** Paths of the files that the fault `startFileRot` damages. */
-const START_FILE = /\.wal$|\/(?:checkpoint|peers|raft\/state|raft\/snapshot)$/;
+/** Returns a text that changes when the node votes or stores a Raft entry. Null if the node does not run. */
+function raftStateOf(node: RunningNode | null): string | null {
+  return node && `${node.controller.core.status.term}/${node.controller.core.lastIndex}`;
+}

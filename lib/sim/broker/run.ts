@@ -11,7 +11,17 @@ import { PageCacheDisk } from "../disk/disk.ts";
 import { formatRecordId } from "../disk/types.ts";
 import { formatHistory, type HistoryEvent } from "../history.ts";
 import { Network } from "../net/network.ts";
-import type { ClientFault, Fault, NetFault, Plan, RemovalFault, ReplacementFault, RunResult, VoterFault, WorkloadPlan } from "../plan.ts";
+import {
+  type ClientFault,
+  type Fault,
+  isReplacement,
+  type NetFault,
+  type Plan,
+  type RemovalFault,
+  type RunResult,
+  type VoterFault,
+  type WorkloadPlan,
+} from "../plan.ts";
 import { configureLog } from "../../telemetry/mod.ts";
 import type { Draws } from "../random.ts";
 import { Violation, World } from "../world.ts";
@@ -68,7 +78,8 @@ export class BrokerRun {
     const world = this.#world = new World(plan.seed);
     if (trace) keepTrace(world);
     this.#network = new Network(world, networkOptionsOf(plan.knobs));
-    const checks = this.#clusterChecks = plan.nodes === 1 ? null : new ClusterChecks(world, this.#hasDrift);
+    const badDisks = plan.faults.filter(isReplacement).map(({ node }) => node);
+    const checks = this.#clusterChecks = plan.nodes === 1 ? null : new ClusterChecks(world, this.#hasDrift, badDisks);
     this.#nodes = new Nodes(world, this.#network, plan, {
       hasAdminApi: plan.workloads.some(({ knobs }) => (knobs["httpShare"] ?? 0) > 0),
       onStarted: (node) => checks?.watch(node),
@@ -168,21 +179,10 @@ export class BrokerRun {
     else if (isRemoval(fault)) injectRemoval(this.#world, this.#plan, this.#nodes, fault);
     else if (isOfVoters(fault)) applyVoterFault(this.#world, this.#nodes.running, fault);
     else if (fault.kind === "damage") this.#nodes.damage(fault);
-    else if (isReplacement(fault) && this.#plan.nodes > 1) {
-      this.#nodes.replaceDisk(fault, this.#recordIds, (afterMs, inject) => this.#whenWhole(afterMs, inject));
-    } else if (fault.kind === "leaderCut" || isReplacement(fault)) {
+    else if (isReplacement(fault) && this.#plan.nodes > 1) this.#nodes.replaceDisk(fault, this.#recordIds, this.#plan.horizonMs);
+    else if (fault.kind === "leaderCut" || isReplacement(fault)) {
       throw new Error(`This tier does not support the fault "${fault.kind}"`);
     } else this.#nodes.apply(fault, () => this.#world.now > this.#plan.horizonMs);
-  }
-
-  /** Calls `inject` at least `afterMs` from now, when all nodes run, are in sync and have the same Raft log. Never after the horizon. */
-  #whenWhole(afterMs: number, inject: () => void): void {
-    this.#world.after(afterMs, "fault.whenWhole", null, () => {
-      if (this.#world.now > this.#plan.horizonMs) return;
-      const raftEnds = new Set(this.#nodes.running.map(({ controller }) => controller.core.lastIndex));
-      if (this.#hasRecovered && raftEnds.size === 1) inject();
-      else this.#whenWhole(COMPARISON_MS, inject);
-    });
   }
 
   /** Applies a fault to a client machine. Does nothing if no client runs on this machine yet. */
@@ -362,8 +362,6 @@ function setClock({ clock }: Machine, draws: Draws, knobs: Plan["knobs"]): void 
 
 const NET_FAULTS: ReadonlySet<string> = new Set<NetFault["kind"]>(["reset", "cut", "halfOpen", "throttle", "slowLink"]);
 const isOfClient = (fault: Fault): fault is ClientFault => fault.kind === "clientPause" || fault.kind === "clientDrift";
-const REPLACEMENTS: ReadonlySet<string> = new Set<ReplacementFault["kind"]>(["newDisk", "oldCopy", "startFileRot"]);
-const isReplacement = (fault: Fault): fault is ReplacementFault => REPLACEMENTS.has(fault.kind);
 const isRemoval = (fault: Fault): fault is RemovalFault => fault.kind === "remove" || fault.kind === "keep";
 const isOfVoters = (fault: Fault): fault is VoterFault => fault.kind === "toggleVoter" || fault.kind === "quorumSize";
 export const isOfNetwork = (fault: Fault): fault is NetFault => NET_FAULTS.has(fault.kind);

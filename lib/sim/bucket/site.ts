@@ -11,7 +11,7 @@ import { ClusterChecks } from "../cluster/checks.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import { Machine } from "../machine.ts";
 import { Network } from "../net/network.ts";
-import type { DiskFault, Fault, Plan, ProcessFault, WorkloadPlan } from "../plan.ts";
+import { type DiskFault, type Fault, FORGETFUL_DISKS, type Plan, type ProcessFault, type WorkloadPlan } from "../plan.ts";
 import type { WorkloadContext } from "../workloads/types.ts";
 import type { World } from "../world.ts";
 import { factsOf, factsOfTopic, keyOf } from "./content.ts";
@@ -26,7 +26,7 @@ export type Shared = Pick<WorkloadContext, "world" | "count" | "nextRecordId">;
  * Faults of the cluster tier that do not happen here. A drifting clock makes the age of the copy wrong. The others concern clients, or the
  * start of a node.
  */
-const LEFT_OUT: ReadonlySet<Fault["kind"]> = new Set(["drift", "clientPause", "oldCopy", "startFileRot"]);
+const LEFT_OUT: ReadonlySet<Fault["kind"]> = new Set(["drift", "clientPause", ...FORGETFUL_DISKS]);
 
 export function appliesTo(fault: Fault, nodes: number): boolean {
   if (LEFT_OUT.has(fault.kind)) return false;

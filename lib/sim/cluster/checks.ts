@@ -37,7 +37,11 @@ export class ClusterChecks {
   /** Whether the clocks of the nodes drift. If so, the check for stale reads is skipped, because leader leases rely on accurate clocks. */
   readonly #hasDrift: boolean;
 
-  constructor(world: World, hasDrift = false) {
+  /** The nodes whose disks may forget records. */
+  readonly #badDisks: readonly number[];
+
+  constructor(world: World, hasDrift = false, badDisks: readonly number[] = []) {
+    this.#badDisks = badDisks;
     this.#world = world;
     this.#voters = new VoterChecks(world);
     this.#hasDrift = hasDrift;
@@ -119,10 +123,11 @@ export class ClusterChecks {
     }
   }
 
-  /** Checks that a replica that may become leader has all committed records. */
+  /** Checks that a replica that may become leader has all committed records. Only a doubtful one on a bad disk may lack some. */
   #checkCopy(node: NodeId, { topicId, topic, partition, logEndOffset }: Partition): void {
     const key = `${topicId}-${partition}`;
-    const { isr, elr } = this.#partitions.get(key)!;
+    const { isr, elr, doubtful } = this.#partitions.get(key)!;
+    if (doubtful?.includes(node) && this.#badDisks.includes(node)) return;
     const { highWatermark } = this.#highWatermarks.get(key) ?? { highWatermark: 0 };
     if (logEndOffset >= highWatermark || !isr.includes(node) && !elr.includes(node)) return;
     this.#world.fail(
@@ -217,6 +222,7 @@ function differenceInTopic({ name, topicId, partitions }: TopicImage, nodes: rea
     if (former !== undefined) return `node ${former.services.nodeId} still has a log of ${title}`;
     if (leader < 0) return `${title} has no leader`;
     if (isr.length < replicas.length) return `only the nodes ${isr.join(", ")} are in sync for ${title}`;
+    if (image.doubtful !== undefined) return `${title} is still doubtful on the nodes ${image.doubtful.join(", ")}`;
     const found = replicasOf(topicId, partition, nodes);
     if (found.length !== replicas.length) return `${title} has ${found.length} replicas`;
     const end = found.find(({ node }) => node.services.nodeId === leader)!.log.logEndOffset;

@@ -3,7 +3,7 @@
  * A fault affects one node, all nodes, or the connection between two machines.
  */
 import { nodeName } from "../broker/names.ts";
-import type { DiskFault, Fault, ProcessFault } from "../plan.ts";
+import type { DiskFault, Fault, ProcessFault, ReplacementFault } from "../plan.ts";
 import type { Draws } from "../random.ts";
 
 interface Situation {
@@ -159,11 +159,27 @@ export function drawDamage(draws: Draws, situation: Situation): readonly Fault[]
 }
 
 /** Returns a fault after which a node has old or damaged files. Young copies are frequent, because they are the hardest to notice. */
-export function drawForgetfulDisk(draws: Draws, situation: Situation): Fault {
+export function drawForgetfulDisk(draws: Draws, situation: Situation): ReplacementFault {
   const at = Math.round(draws.between(FIRST_AT_MS, situation.horizonMs / 2));
   const fault = { at, node: anyNode(draws, situation), forMs: duration(draws, 3_000) };
-  if (draws.chance(0.3)) return { ...fault, kind: "startFileRot" };
+  if (draws.chance(0.6)) return { ...fault, kind: draws.pick(["startFileRot", "lastFrameRot", "lastFrameRot", "lostCheckpoint"] as const) };
   return { ...fault, kind: "oldCopy", ageMs: duration(draws, 5_000), othersDownMs: draws.chance(0.6) ? duration(draws, 2_000) : 0 };
+}
+
+/**
+ * Returns faults that let a disk fail during maintenance. One node has been stopped for a while, and returns with the bad disk's node. A
+ * third node has crashed at the same moment, and returns later. So only that node has all records, and it is the last to be asked.
+ */
+export function drawMaintenance(draws: Draws, bad: ReplacementFault, { nodes }: Situation): readonly Fault[] {
+  const others = Array.from({ length: nodes }, (_, at) => at + 1).filter((node) => node !== bad.node);
+  const stopped = draws.pick(others);
+  const stopAt = Math.max(FIRST_AT_MS, bad.at - duration(draws, 3_000));
+  const failsAt = bad.at + (bad.kind === "oldCopy" ? bad.ageMs + 1 : 0);
+  const crashed = draws.pick(others.filter((node) => node !== stopped));
+  return [
+    { kind: draws.pick(["stop", "kill"] as const), at: stopAt, node: stopped, forMs: failsAt - stopAt + duration(draws, 500) },
+    { kind: draws.pick(["kill", "powerLoss"] as const), at: failsAt, node: crashed, forMs: bad.forMs + duration(draws, 5_000) },
+  ];
 }
 
 /** Returns a fault that keeps one node away for seconds while the clients work, so that its replicas fall far behind. */

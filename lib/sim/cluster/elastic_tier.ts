@@ -2,7 +2,7 @@
 import { AUTOMATIC_IDS, CONTROLLERS_ONLY, FOUNDERS, LAST_NODE_MOVES, NON_VOTERS, SECURED } from "../broker/knobs.ts";
 import { clientName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import type { Fault, Plan, Tier } from "../plan.ts";
+import { type Fault, FORGETFUL_DISKS, type Plan, type Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { httpCluster } from "../workloads/http_cluster.ts";
 import { imports } from "../workloads/imports.ts";
@@ -24,7 +24,7 @@ const ONE_FOUNDER_CHANCE = 0.25;
 const MOVES_CHANCE = 0.5;
 const CRASHED_JOINS_CHANCE = 0.4;
 /** Faults of the cluster tier that take data from a node. They need three copies of each record. */
-const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "oldCopy", "startFileRot", "damage"]);
+const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", ...FORGETFUL_DISKS, "damage"]);
 
 export const elasticTier: Tier = {
   name: "elastic",

@@ -5,7 +5,7 @@
 import { drawKnobs } from "../broker/knobs.ts";
 import { clientName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import type { Plan, Tier, WorkloadPlan } from "../plan.ts";
+import { isReplacement, type Plan, type Tier, type WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { firstBatches } from "../workloads/first_batches.ts";
 import { consumerGroups, consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
@@ -13,7 +13,7 @@ import { httpCluster } from "../workloads/http_cluster.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { allowsSingleCopy, minInSync } from "../workloads/min_in_sync.ts";
 import { workloadOf } from "../workloads/mod.ts";
-import { drawClusterFaults, drawDamage, drawForgetfulDisk, drawLongAbsence, drawLostDisk } from "./draw_faults.ts";
+import { drawClusterFaults, drawDamage, drawForgetfulDisk, drawLongAbsence, drawLostDisk, drawMaintenance } from "./draw_faults.ts";
 import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 
 /** Fraction of runs with five nodes instead of three. */
@@ -25,7 +25,9 @@ const LOST_DISK_CHANCE = 0.2;
 /** Fraction of runs in which files are damaged, unless a disk is lost or records may have only one copy. */
 const DAMAGE_CHANCE = 0.3;
 /** Fraction of the other runs in which one node returns with an old copy of its disk, or with a damaged file that it needs to start. */
-const FORGETFUL_DISK_CHANCE = 0.25;
+const FORGETFUL_DISK_CHANCE = 0.35;
+/** Fraction of the bad disks that fail while one node is stopped and another one crashes. */
+const MAINTENANCE_CHANCE = 0.6;
 const HORIZON_MS = 10_000;
 const GROUPS_HORIZON_MS = 20_000;
 /** Number of additional client machines that faults can target. Workloads create such machines for tasks like setting up topics. */
@@ -178,12 +180,17 @@ export function clusterPlan(seed: number, chosen: typeof KINDS[number] | "transa
   const forgets = draws("forgetful disk?").chance(FORGETFUL_DISK_CHANCE) && !allowsSingleCopy(workloads);
   const forgetfulDisk = forgets ? [drawForgetfulDisk(draws("forgetful disk"), situation)] : [];
   const lostDisk = losesDisk ? drawLostDisk(draws("lost disk"), situation) : forgetfulDisk;
+  const badDisk = lostDisk.find(isReplacement);
+  const isInMaintenance = badDisk !== undefined && draws("maintenance?").chance(MAINTENANCE_CHANCE);
+  const maintenance = isInMaintenance ? drawMaintenance(draws("maintenance"), badDisk, situation) : [];
   const absence = cleanup === null && !changesMinInSync ? [] : [drawLongAbsence(draws("absence"), situation)];
   // After retention on one replica, the others cannot restore these records any more.
   const expires = (cleanup?.workload["retentionBytes"] ?? 0) + (cleanup?.workload["retentionMs"] ?? 0) > 0;
   const isDamaged = draws("damage?").chance(DAMAGE_CHANCE) && lostDisk.length === 0 && !expires && !allowsSingleCopy(workloads);
   const damage = isDamaged ? drawDamage(draws("damage"), situation) : [];
-  const faults = [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...absence, ...damage].sort((a, b) => a.at - b.at);
+  const faults = [...drawClusterFaults(draws("faults"), situation), ...lostDisk, ...maintenance, ...absence, ...damage].sort((a, b) =>
+    a.at - b.at
+  );
   const allowsHttp = (kind === "log" || kind === "sequences") && !faults.some((fault) => fault.kind === "drift");
   if (allowsHttp && draws("http?").chance(HTTP_CHANCE)) workloads.push(httpCluster.plan(draws("http")));
   return {

@@ -1,14 +1,14 @@
 /** The faults of the cluster tier, with a share group that reads the topic of another workload, and a topic with delayed records. */
 import { BrokerRun } from "../broker/run.ts";
 import { clusterPlan } from "../cluster/tier.ts";
-import type { Fault, Plan, Tier } from "../plan.ts";
+import { type Fault, FORGETFUL_DISKS, type Plan, type Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { elections } from "../workloads/elections.ts";
 import { moves } from "../workloads/moves.ts";
 import { queues, SOURCES } from "./workload.ts";
 
 /** Faults that take data from a node. They need three copies of each record, which a move may not leave. */
-const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "oldCopy", "startFileRot", "damage"]);
+const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", ...FORGETFUL_DISKS, "damage"]);
 const CLOCK_OFF_MS_MAX = 30_000;
 
 export const queuesTier: Tier = {

@@ -162,6 +162,8 @@ function happen(run: StorageRun, fault: Fault): void {
     case "quorumSize":
     case "oldCopy":
     case "startFileRot":
+    case "lastFrameRot":
+    case "lostCheckpoint":
     case "clientPause":
     case "clientDrift":
       throw new Violation(`The storage tier does not support the fault "${fault.kind}"`);

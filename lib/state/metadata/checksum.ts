@@ -44,9 +44,10 @@ const topicParts = ({ name, topicId, internal, partitions, configs, restore, tie
   ...restore === undefined ? [] : restoreParts(restore),
   ...sortedTiers({ tiers }).map(([partition, { startOffset, checkedEpoch }]) => [partition, startOffset, checkedEpoch]),
   // Omits `uncleanEpoch` and `neverInSync`. A node with an older version does not have these fields, and a different checksum would stop it.
-  ...partitions.map(({ partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, adding, removing }) =>
-    [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, ...adding || removing ? [adding, removing] : []] as const
-  ),
+  ...partitions.map(({ partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, adding, removing, doubtful = [] }) => {
+    const move = adding || removing ? [adding, removing] : [];
+    return [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, ...move, ...doubtful];
+  }),
 ];
 
 const nodeParts = (

@@ -95,15 +95,8 @@ export interface BrokerToRegister {
   readonly directoryId?: Uuid;
   readonly rack: string | null;
   readonly endpoints: readonly EndpointImage[];
-  /** Partitions that the broker must not lead before it has caught up. */
-  readonly shorterLogs?: readonly ShorterLog[];
-}
-
-/** A partition in which a restarted broker lacks records that the broker `longerOn` has. They may be committed. */
-export interface ShorterLog {
-  readonly topicId: Uuid;
-  readonly partition: number;
-  readonly longerOn: NodeId;
+  /** The broker epoch of the process that has stopped cleanly on this data directory (KIP-966). Absent after a crash. */
+  readonly cleanEpoch?: number | undefined;
 }
 
 /** Identifies one run of a broker by its broker epoch. Commands with the epoch of an earlier run have no effect. */
@@ -120,6 +113,8 @@ export interface InSyncChange {
   readonly leaderEpoch: number;
   readonly partitionEpoch: number;
   readonly isr: readonly NodeId[];
+  /** The doubtful replicas in `isr` that have all committed records. */
+  readonly matched?: readonly NodeId[];
   /** Whether to end the move of the partition, too. `isr` still has the replicas that the move removes. */
   readonly endsMove?: boolean;
   /** Whether to elect the preferred leader, too. Ignored if `isr` changes the in-sync replicas. */
@@ -129,6 +124,26 @@ export interface InSyncChange {
 export interface PartitionKey {
   readonly topic: string;
   readonly partition: number;
+}
+
+/** The end of a replica's log. */
+export interface LogEnd {
+  /** Leader epoch of the last record. */
+  readonly epoch: number;
+  readonly endOffset: number;
+  /** Whether records before the end may be damaged or missing. */
+  readonly isDamaged: boolean;
+}
+
+/** The logs of a partition without a leader, as its replicas have reported them in `partitionEpoch`. */
+export interface LogComparison {
+  readonly partitionEpoch: number;
+  readonly logs: readonly (LogEnd & { readonly id: NodeId })[];
+}
+
+export interface PartitionToElect extends PartitionKey {
+  /** Set by the controller. The replica with the best of these logs is elected. */
+  readonly comparison?: LogComparison;
 }
 
 export interface Reassignment extends PartitionKey {
@@ -169,9 +184,9 @@ type Command =
   /**
    * Elects the preferred replica as the leader of each partition. With `isRetry`, ELECTION_NOT_NEEDED is reported as success.
    * @param partitions null selects all partitions that need an election.
-   * @param isUnclean if true, instead elects any available replica for each leaderless partition. This can lose records.
+   * @param isUnclean if true, instead elects the running replica with the best log for each leaderless partition. This can lose records.
    */
-  | { readonly kind: "electLeaders"; readonly partitions: readonly PartitionKey[] | null; readonly isUnclean: boolean }
+  | { readonly kind: "electLeaders"; readonly partitions: readonly PartitionToElect[] | null; readonly isUnclean: boolean }
   /** Starts, replaces or cancels moves of partitions. */
   | { readonly kind: "reassignPartitions"; readonly reassignments: readonly Reassignment[] }
   /** Starts or cancels the removal of nodes. */

@@ -54,6 +54,11 @@ export interface PartitionImage {
    * since they left.
    */
   readonly elr: readonly NodeId[];
+  /**
+   * Replicas whose node has started without a clean stop, and whose log no leader has matched since. The end of such a log may be missing,
+   * so it leads only after a comparison (decision 91). Absent if there are none.
+   */
+  readonly doubtful?: readonly NodeId[];
   /** Leader epoch that began with the latest unclean election. 0 if there was none. */
   readonly uncleanEpoch: number;
   /** Replicas that have never been in sync. They do not count for `min.insync.replicas` yet. */

@@ -67,7 +67,7 @@ function checkVersionLevel(level: number, records: readonly MetadataRecord[]): v
 
 /** Returns the first rule that the state of a partition breaks, or null. */
 function brokenRule(partition: PartitionImage, isActive: IsActive): string | null {
-  const { leader, leaderEpoch, uncleanEpoch, replicas, isr, elr, adding, removing } = partition;
+  const { leader, leaderEpoch, uncleanEpoch, replicas, isr, elr, adding, removing, doubtful = [] } = partition;
   if (replicas.length === 0 || !isSubset(replicas, replicas)) return "a partition has replicas, each on another broker";
   if (!isSubset(isr, replicas) || !isSubset(elr, replicas)) return "the ISR and the ELR are subsets of the replicas";
   const isPart = (ids?: readonly NodeId[]) =>
@@ -75,6 +75,7 @@ function brokenRule(partition: PartitionImage, isActive: IsActive): string | nul
   if (!isPart(adding) || !isPart(removing)) return "a move adds and removes some of the replicas, but not all";
   if (elr.some((id) => isr.includes(id))) return "no replica is in both the ISR and the ELR";
   if (leader !== -1 && !isr.includes(leader as NodeId)) return "the leader is in the ISR";
+  if (!isSubset(doubtful, replicas) || doubtful.includes(leader as NodeId)) return "only followers are doubtful";
   if (!isr.every(isActive)) return "no fenced broker is in an ISR";
   return uncleanEpoch > leaderEpoch ? "an unclean election is not later than the leader epoch" : null;
 }

@@ -338,6 +338,7 @@ function codecOf(record: MetadataRecord): Codec {
 export function levelOfRecord(record: MetadataRecord): number {
   if (record.type === "bucketChanged" && record.bucket.neededManifest > 0) return VERSION_LEVELS.tiering;
   const partitions = record.type === "topicCreated" ? record.topic.partitions : "partitions" in record ? record.partitions : [];
+  if (partitions.some(({ doubtful }) => doubtful !== undefined)) return VERSION_LEVELS.faultModel;
   const isMoving = partitions.some(({ adding, removing }) => adding !== undefined || removing !== undefined);
   return isMoving ? VERSION_LEVELS.elastic : levelOfRecordId(codecOf(record).id);
 }
@@ -396,7 +397,7 @@ const endpointFromWire = (wire: Infer<typeof schema.brokerRegistered>["endpoints
 });
 
 const partitionFromWire = (
-  { neverInSync, adding, removing, ...wire }: Infer<typeof schema.topicCreated>["partitions"][number],
+  { neverInSync, adding, removing, doubtful, ...wire }: Infer<typeof schema.topicCreated>["partitions"][number],
 ): PartitionImage => ({
   ...wire,
   replicas: wire.replicas.map(nodeId),
@@ -405,6 +406,7 @@ const partitionFromWire = (
   ...neverInSync.length > 0 && { neverInSync: neverInSync.map(nodeId) },
   ...adding.length > 0 && { adding: adding.map(nodeId) },
   ...removing.length > 0 && { removing: removing.map(nodeId) },
+  ...doubtful.length > 0 && { doubtful: doubtful.map(nodeId) },
 });
 
 export const byKey = (a: readonly [string, unknown], b: readonly [string, unknown]): number => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0);

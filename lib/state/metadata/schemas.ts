@@ -33,6 +33,7 @@ const partition = {
   neverInSync: tagged(2, 0, array(int32), []),
   adding: tagged(3, 0, array(int32), []),
   removing: tagged(4, 0, array(int32), []),
+  doubtful: tagged(5, 0, array(int32), []),
 } as const;
 
 /** Schema of a Raft entry or snapshot: a list of records. A reader may skip a record of an unknown type only if `required` is false. */

@@ -26,6 +26,7 @@ export interface CheckpointDependencies {
   logs(): Iterable<StoredLog>;
   find(topicId: Uuid, partition: number): StoredLog | null;
   walPosition(): WalPosition;
+  brokerEpoch(): number | undefined;
   /** Makes new log directories durable: syncs the parents of all directories created since the last call. */
   syncDirectories(logs: readonly StoredLog[]): Promise<void>;
   /** Writes all records from memory to the segments. @param isUrgent whether to write without pauses. */
@@ -319,8 +320,8 @@ export class Checkpoint {
   }
 
   #save(wal: WalPosition, clean: boolean, logs: Iterable<string>, sequence = this.#dependencies.walPosition().sequence): Promise<void> {
-    const { io, directory, raft } = this.#dependencies;
-    const head = { wal, clean, sequence, raftIndex: raft.savedIndex };
+    const { io, directory, raft, brokerEpoch } = this.#dependencies;
+    const head = { wal, clean, brokerEpoch: clean ? brokerEpoch() : undefined, sequence, raftIndex: raft.savedIndex };
     return writeManifest(io, directory, { ...head, logs }, this.#deadline("checkpoint.write"));
   }
 

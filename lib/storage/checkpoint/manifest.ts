@@ -16,6 +16,8 @@ export interface Manifest {
   readonly wal: WalPosition;
   /** Whether the node stopped cleanly: the WAL has no entries after this checkpoint. */
   readonly clean: boolean;
+  /** After a clean stop: the epoch with which the broker had registered. */
+  readonly brokerEpoch?: number | undefined;
   /**
    * Sequence number of the first WAL frame that was not yet durable when the checkpoint was written.
    * Recovery must find all earlier frames. Otherwise, the WAL has lost data.
@@ -33,7 +35,7 @@ export interface Manifest {
 export async function writeManifest(
   io: Io,
   directory: string,
-  { logs, ...head }: Required<Omit<Manifest, "logs">> & { readonly logs: Iterable<string> },
+  { logs, ...head }: Omit<Manifest, "logs"> & { readonly logs: Iterable<string> },
   deadline: Deadline,
 ): Promise<void> {
   const encoder = new TextEncoder();

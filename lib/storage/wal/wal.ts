@@ -240,7 +240,7 @@ export class Wal {
   }
 
   #waiting(): boolean {
-    return !this.#urgent.isEmpty || this.#queue.length > 0;
+    return this.#urgent.isAwaited || this.#queue.length > 0;
   }
 
   /** Starts a commit in a later turn of the event loop, so that it includes all appends of this turn. */
@@ -257,13 +257,13 @@ export class Wal {
     // Commit Raft's entries even when memory is full. Also commit if a caller waits for a queued entry, because that caller may block the
     // segment writes that would free memory.
     const mayCommit = this.#host.mayCommit() || this.#queue.some(({ isAwaited }) => isAwaited);
-    if (this.#urgent.isEmpty && !mayCommit) {
+    if (!this.#urgent.isAwaited && !mayCommit) {
       if (this.#host.refusesAppends()) return; // A full disk can block commits for days. Probes would use up its last space.
       if (!isProbe) return this.#stalls.commitsBlocked();
       this.#io.coveragePoint("storage.wal.probed");
     }
     const group = mayCommit ? this.#queue.shift() ?? this.#newGroup() : this.#newGroup();
-    if (!this.#urgent.isEmpty) {
+    if (this.#urgent.isAwaited) {
       group.absorb(this.#urgent);
       this.#recycle(this.#urgent);
       this.#urgent = this.#newGroup();

@@ -4,8 +4,16 @@ import { InvariantBroken } from "../../../lib/io/mod.ts";
 import { nodeId, uuidFromBytes } from "../../../lib/protocol/mod.ts";
 import { Draws } from "../../../lib/sim/mod.ts";
 import { checkDecision } from "../../../lib/state/metadata/invariants.ts";
-import { type MetadataCommand, MetadataMachine, type MetadataRecord, MetadataState, type PartitionImage } from "../../../lib/state/mod.ts";
+import {
+  type MetadataCommand,
+  MetadataMachine,
+  type MetadataRecord,
+  MetadataState,
+  type PartitionImage,
+  VERSION_LEVEL_MAX,
+} from "../../../lib/state/mod.ts";
 import { rules, start, topic } from "../../controller/fixture.ts";
+import { electionByLogs } from "./elections.ts";
 
 const uuid = (byte: number) => uuidFromBytes(new Uint8Array(16).fill(byte));
 const ids = (...numbers: number[]) => numbers.map(nodeId);
@@ -29,6 +37,7 @@ function run(state: MetadataState, command: MetadataCommand): void {
 /** Returns four brokers, of which broker 4 is fenced, and a topic with one partition. */
 function stateWith(partition = BEFORE): MetadataState {
   const state = new MetadataState();
+  run(state, { kind: "raiseVersionLevel", level: VERSION_LEVEL_MAX });
   for (const id of ids(1, 2, 3, 4)) run(state, { kind: "registerBroker", broker: { id, rack: null, endpoints: [], directoryId: uuid(1) } });
   state.replay({ type: "brokerFenced", id: nodeId(4), fenced: true });
   state.replay({
@@ -50,6 +59,7 @@ test.each<[string, MetadataRecord]>([
   ["subsets of the replicas", changed({ elr: ids(5) })],
   ["both the ISR and the ELR", changed({ elr: ids(2) })],
   ["the leader is in the ISR", changed({ isr: ids(2) })],
+  ["only followers are doubtful", changed({ doubtful: ids(1) })],
   ["no fenced broker", changed({ isr: ids(1, 4) })],
   ["no fenced broker", { type: "brokerFenced", id: nodeId(2), fenced: true }],
   ["not later than the leader epoch", changed({ uncleanEpoch: 6 })],
@@ -87,7 +97,7 @@ test("no sequence of commands breaks an invariant, even if other nodes propose a
   const instance = (id = anyId()) => ({ id, brokerEpoch: state.brokers.get(id)?.brokerEpoch ?? 0 });
   for (let step = 0; step < 10_000; step++) {
     const { partition, leader, leaderEpoch, partitionEpoch } = draws.pick(state.topicById(TOPIC)!.partitions);
-    const change = () => ({ topicId: TOPIC, partition, leaderEpoch, partitionEpoch, isr: anyIds() });
+    const change = () => ({ topicId: TOPIC, partition, leaderEpoch, partitionEpoch, isr: anyIds(), matched: anyIds() });
     const key = { topic: "t", partition };
     run(
       state,
@@ -97,6 +107,7 @@ test("no sequence of commands breaks an invariant, even if other nodes propose a
         { kind: "unfenceBroker", broker: instance() },
         { kind: "registerBroker", broker: { id: anyId(), rack: null, endpoints: [], directoryId: uuid(draws.pick([1, 1, 1, 2])) } },
         { kind: "electLeaders", partitions: draws.pick([null, [key, key]]), isUnclean: draws.chance(0.5) },
+        electionByLogs(state, "t", Object.fromEntries([1, 2, 3, 4].map((id) => [id, draws.below(3)])), draws.chance(0.5)),
         { kind: "createPartitions", requests: [{ topic: "t", totalCount: draws.below(5), assignments: draws.pick([null, [anyIds()]]) }] },
       ]),
     );

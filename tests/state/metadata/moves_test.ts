@@ -10,6 +10,7 @@ import {
   stateChecksum,
   VERSION_FEATURE,
 } from "../../../lib/state/mod.ts";
+import { electionByLogs } from "./elections.ts";
 
 const topicId = uuidFromBytes(new Uint8Array(16).fill(7));
 const machine = new MetadataMachine({
@@ -124,12 +125,12 @@ test("a cancellation returns to the replicas before the first move, and keeps a 
   expect([text(), move(null)]).toEqual(["leader 1 of 12, isr 12, + -", "NO_REASSIGNMENT_IN_PROGRESS"]);
 });
 
-test("an unclean election prefers an original replica to one that a move adds", () => {
+test("an unclean election prefers an original replica to one that a move has only begun to fill", () => {
   const { move, inSync, run, state, image } = cluster([[1, 2, 3]]);
   inSync(1, 2);
   move([4, 2, 3]);
   run({ kind: "fenceBrokers", brokers: [1, 2].map((id) => state.brokers.get(nodeId(id))!) });
-  run({ kind: "electLeaders", partitions: null, isUnclean: true });
+  run(electionByLogs(state, [...state.topics.keys()][0]!, { 3: 100, 4: 10 }, true));
   expect(image().leader).toBe(3);
 });
 

@@ -9,6 +9,7 @@ import {
   type MetadataRules,
   MetadataState,
 } from "../../../lib/state/mod.ts";
+import { electionByLogs } from "./elections.ts";
 
 const rules: MetadataRules = {
   defaultPartitions: 1,
@@ -117,7 +118,7 @@ test("a partition keeps the epoch of its unclean election, also after later elec
   for (const broker of [2, 1]) fence(state, broker);
   register(2);
   expect(partition()).toMatchObject({ leader: -1, leaderEpoch: 1, uncleanEpoch: 0 });
-  run(state, { kind: "electLeaders", partitions: null, isUnclean: true });
+  run(state, electionByLogs(state, "a", { 2: 0 }, true));
   fence(state, 2);
   register(2);
   expect(partition()).toMatchObject({ leader: 2, leaderEpoch: 4, uncleanEpoch: 2 });
@@ -131,7 +132,7 @@ describe("a repeated command that is refused", () => {
     run(state, create("a", id(1), [1, 2]));
     for (const broker of [2, 1]) fence(state, broker);
     run(state, { kind: "registerBroker", broker: { id: nodeId(2), rack: null, endpoints: [] } });
-    const command = { kind: "electLeaders" as const, partitions: [{ topic: "a", partition: 0 }], isUnclean: true };
+    const command = electionByLogs(state, "a", { 2: 0 }, true);
     expect(run(state, command)).toMatchObject([{ row: { ok: true, value: { leader: 2 } } }]);
     fence(state, 2);
     expect(run(state, command)).toMatchObject([{ row: { error: "ELIGIBLE_LEADERS_NOT_AVAILABLE" } }]);
@@ -222,15 +223,4 @@ test("registerBroker removes eligible leader replicas that block writes after a 
   // The last node of a rolling restart has no replica. The controller has the new setting only now.
   run(state, { kind: "registerBroker", broker: { id: nodeId(3), rack: null, endpoints: [] } });
   expect(partition()).toMatchObject({ leader: 1, isr: [1], elr: [], partitionEpoch: 1 });
-});
-
-test("registerBroker removes a replica with a shorter log from the ISR, even if the longer one has left it, unless it is the last", () => {
-  const state = threeBrokers();
-  run(state, create("a", id(1), [1, 2, 3]));
-  const restart = (broker: number, longerOn: number) => {
-    const shorterLogs = [{ topicId: id(1), partition: 0, longerOn: nodeId(longerOn) }];
-    run(state, { kind: "registerBroker", broker: { id: nodeId(broker), rack: null, endpoints: [], shorterLogs } });
-    return state.topics.get("a")!.partitions[0]!.isr as readonly number[];
-  };
-  expect([restart(2, 3), restart(1, 2), restart(3, 2)]).toEqual([[1, 3], [3], [3]]);
 });

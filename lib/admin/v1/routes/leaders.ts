@@ -1,6 +1,6 @@
 /** Operations on the leaders and in-sync replicas of all partitions: find partitions with missing replicas, and hold elections. */
 import { z } from "@hono/zod-openapi";
-import { isUnderReplicated } from "../../../state/mod.ts";
+import { bestLog, isUnderReplicated, type MetadataImage, type PartitionToElect } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
 import { onCluster, visibleTopic } from "../access.ts";
 import { logStates } from "../log_states.ts";
@@ -21,11 +21,15 @@ export const UnderReplicatedPage = z.object({
 
 const Partition = z.strictObject({ topic: topicName, partition: partitionIndex });
 
-const NewElections = z.strictObject({
+const ChosenPartitions = z.strictObject({
   partitions: z.array(Partition).min(1).max(PARTITIONS_AT_ONCE_MAX).optional()
     .openapi({ description: "Default: all partitions that need an election", examples: [[{ topic: "orders", partition: 0 }]] }),
+}).openapi("ChosenPartitions");
+
+const NewElections = z.strictObject({
+  ...ChosenPartitions.shape,
   loseRecords: flag(
-    "Elects any available replica of partitions without a leader. All records that this replica does not have are lost, even acknowledged ones",
+    "Elects the running replica with the best log in partitions without a leader. All records that this replica does not have are lost, even acknowledged ones",
     false,
   ).optional(),
 }).openapi("NewElections");
@@ -42,6 +46,36 @@ export const Elections = z.object({
     [],
   ),
 }).openapi("Elections");
+
+const ReplicaLog = z.object({
+  node: field(z.int(), "Id of the node", 1),
+  leaderEpoch: field(z.int(), "Leader epoch of the last record; -1 if there is none. A later epoch wins", 4),
+  endOffset: field(z.int(), "Offset after the last record. Within one epoch, the longer log wins", 1000),
+  isDamaged: flag("Whether earlier records may be damaged or missing", false),
+});
+
+export const ElectionPreview = z.object({
+  partitions: field(
+    z.array(z.object({
+      topic: topicName,
+      partition: partitionIndex,
+      winner: field(z.int().nullable(), "The replica that would be elected; null if none runs, or one that runs has not answered", 1),
+      logs: field(z.array(ReplicaLog), "The replicas that have answered", []),
+      silentReplicas: field(z.array(z.int()), "The replicas that have not answered. Records that only they have would be lost", [3]),
+    })),
+    "One row for each of the chosen partitions that has no leader",
+    [],
+  ),
+}).openapi("ElectionPreview");
+
+function previewOf(image: MetadataImage, { topic, partition, comparison }: PartitionToElect) {
+  const state = image.topics.get(topic)?.partitions[partition];
+  if (state?.leader !== -1 || comparison === undefined) return [];
+  const logs = comparison.logs.map(({ id, epoch, endOffset, isDamaged }) => ({ node: id, leaderEpoch: epoch, endOffset, isDamaged }));
+  const silentReplicas = state.replicas.filter((id) => !logs.some(({ node }) => node === id));
+  const winner = bestLog(image, state, comparison, true);
+  return [{ topic, partition, winner, logs: logs.sort((a, b) => a.node - b.node), silentReplicas }];
+}
 
 export function leaderRoutes(api: Api, { services }: AdminContext): void {
   const { controller } = services;
@@ -73,6 +107,24 @@ export function leaderRoutes(api: Api, { services }: AdminContext): void {
     const logs = await logStates(services, [...new Set(rows.map(({ image }) => image))], deadline);
     const partitions = rows.map(({ topic, image, partition }) => ({ topic, ...partitionView(image, partition, logs, services) }));
     return { status: 200, body: { partitions, nextCursor } };
+  });
+
+  api.add({
+    method: "post",
+    path: "/v1/elections/preview",
+    id: "previewElections",
+    tag,
+    summary: "Compare the logs of partitions without a leader",
+    description: "Shows where each running replica's log ends, and which one an election with `loseRecords` would choose. Changes nothing.",
+    body: ChosenPartitions,
+    access: [onCluster("alter")],
+    worksReadOnly: true,
+    answer: ElectionPreview,
+    answers: { 200: "The logs" },
+  }, async ({ body: { partitions = null }, deadline }) => {
+    await controller.catchUp(deadline);
+    const compared = await controller.compareLogs(partitions, deadline);
+    return { status: 200, body: { partitions: compared.flatMap((one) => previewOf(controller.image, one)) } };
   });
 
   api.add({

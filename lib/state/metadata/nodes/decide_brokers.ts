@@ -11,49 +11,47 @@ import {
 import type { Decision } from "../../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "../commands.ts";
 import { LOST_BROKER_EPOCH, type PartitionImage, type TopicImage } from "../image.ts";
-import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withInSync } from "../partitions/leadership.ts";
+import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withDoubt, withInSync } from "../partitions/leadership.ts";
 import { targetReplicas } from "../partitions/moves.ts";
 import type { MetadataRecord } from "../records.ts";
 import { type MetadataRules, minInSyncOf } from "../rules.ts";
 import type { MetadataState } from "../state.ts";
 import { growsWithCluster } from "../topic_name.ts";
+import { VERSION_LEVELS, versionLevel } from "../version_level.ts";
 
 /**
  * Registers a starting broker under a new epoch, so that late requests from its previous process can be rejected.
  *
  * The broker gives up leadership of its partitions where possible, because the restart may have lost unsynced records. It stays in the
- * ISRs, because committed records are always synced. However, a broker with a new data directory has lost all its data, and is removed from
- * the ISRs. So is a broker that may have forgotten records which another replica has.
+ * ISRs, because committed records are always synced. But unless its last process has stopped cleanly, its replicas are doubtful. A broker
+ * with a new data directory has lost all its data, and is removed from the ISRs.
  */
 export function registerBroker(
   state: MetadataState,
-  { directoryId = ZERO_UUID, shorterLogs = [], ...broker }: BrokerToRegister,
+  { id, rack, endpoints, directoryId = ZERO_UUID, cleanEpoch }: BrokerToRegister,
   rules: MetadataRules,
 ): Decision<MetadataRecord, number> {
   // The node was removed during its start. It exits when it learns that.
-  if (state.nodes.size > 0 && !state.nodes.has(broker.id)) return { records: [], reply: LOST_BROKER_EPOCH };
+  if (state.nodes.size > 0 && !state.nodes.has(id)) return { records: [], reply: LOST_BROKER_EPOCH };
   const brokerEpoch = state.brokerEpoch + 1;
-  const before = state.brokers.get(broker.id)?.directoryId ?? ZERO_UUID;
+  const before = state.brokers.get(id)?.directoryId ?? ZERO_UUID;
   const hasLostData = before !== ZERO_UUID && before !== directoryId;
-  const isOther = (id: NodeId) => id !== broker.id && isActive(state, id);
-  const longerOn = new Map(shorterLogs.map((log) => [`${log.topicId}/${log.partition}`, log.longerOn]));
+  const isOther = (other: NodeId) => other !== id && isActive(state, other);
+  const isInDoubt = cleanEpoch !== state.brokers.get(id)?.brokerEpoch && versionLevel(state) >= VERSION_LEVELS.faultModel;
   const changed = changePartitions(state, (partition, topic) => {
     const minInSync = minInSyncOf(state, topic.configs, rules);
-    const longer = longerOn.size === 0 ? undefined : longerOn.get(`${topic.topicId}/${partition.partition}`);
-    // The broker names only the first longer log. That replica may have left the ISR since, because a third one has still more records.
-    const lacksRecords = hasLostData || longer !== undefined && (mayLead(partition, longer) || partition.isr.some(isOther));
-    let next = partition;
-    if (lacksRecords) next = electLeader(forgetReplica(next, broker.id, minInSync), isOther, minInSync);
-    else if (next.replicas.length > 1 && next.leader === broker.id) next = electLeader(next, isOther, minInSync);
-    next = electLeader(next, (id) => id === broker.id || isOther(id), minInSync);
+    let next = isInDoubt ? withDoubt(partition, id) : partition;
+    if (hasLostData) next = forgetReplica(next, id, minInSync);
+    if (next.leader === id && (hasLostData || next.replicas.length > 1)) next = electLeader(next, isOther, minInSync);
+    next = electLeader(next, (other) => other === id || isOther(other), minInSync);
     // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.
     if (next.elr.length > 0 && eligibleReplicas(next, next.isr, minInSync).length === 0) next = withInSync(next, next.isr, minInSync);
-    const mayGrow = growsWithCluster(topic.name) && !state.leaving.has(broker.id);
-    return mayGrow ? withReplica(next, broker.id, rules.internalReplicationFactor(topic.name)) : next;
+    const mayGrow = growsWithCluster(topic.name) && !state.leaving.has(id);
+    return mayGrow ? withReplica(next, id, rules.internalReplicationFactor(topic.name)) : next;
   });
   return {
     records: [
-      { type: "brokerRegistered", broker: { ...broker, directoryId, brokerEpoch, fenced: false } },
+      { type: "brokerRegistered", broker: { id, rack, endpoints, directoryId, brokerEpoch, fenced: false } },
       ...changed,
       ...withSafeTransactions(state, changed, rules),
     ],

@@ -33,14 +33,10 @@ export function rescueRecords(state: MetadataState, survivor: NodeId, directoryI
   ];
 }
 
-function rescued(partition: PartitionImage, survivor: NodeId): PartitionImage {
+function rescued({ doubtful: _, ...partition }: PartitionImage, survivor: NodeId): PartitionImage {
   const leaderEpoch = partition.leaderEpoch + EPOCH_JUMP;
   const next = { ...partition, leaderEpoch, partitionEpoch: partition.partitionEpoch + EPOCH_JUMP, elr: [] };
-  if (!partition.replicas.includes(survivor)) {
-    // Brokers that did not vote may still have their data. An unclean election prefers the first replicas.
-    const rankOf = (id: NodeId) => partition.isr.includes(id) || partition.elr.includes(id) ? 0 : 1;
-    return { ...next, replicas: partition.replicas.toSorted((a, b) => rankOf(a) - rankOf(b)), leader: -1, isr: [] };
-  }
+  if (!partition.replicas.includes(survivor)) return { ...next, leader: -1, isr: [] };
   const neverInSync = partition.replicas.filter((id) => id !== survivor);
   return { ...next, leader: survivor, isr: [survivor], uncleanEpoch: leaderEpoch, neverInSync };
 }

@@ -1,10 +1,20 @@
 /** Handles changes of in-sync replicas that partition leaders propose (KIP-497), and elections that administrators request (KIP-460). */
 import type { NodeId, Uuid } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
-import { done, type Election, type InSyncChange, type MetadataCommand, type PartitionKey, refused, type Row } from "../commands.ts";
+import {
+  done,
+  type Election,
+  type InSyncChange,
+  type LogComparison,
+  type MetadataCommand,
+  type PartitionKey,
+  refused,
+  type Row,
+} from "../commands.ts";
 import { changePartitions, isActive } from "../nodes/decide_brokers.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../image.ts";
-import { electLeader, electPreferred, electUnclean, forgetReplica, withInSync } from "./leadership.ts";
+import { bestLog } from "./best_log.ts";
+import { electLeader, electPreferred, forgetReplica, withElected, withInSync, withLeader, withoutDoubt } from "./leadership.ts";
 import { endMove, mayEndMove } from "./moves.ts";
 import type { MetadataRecord } from "../records.ts";
 import { type MetadataRules, minInSyncOf } from "../rules.ts";
@@ -50,7 +60,7 @@ export function changeInSync(
     // A damaged leader that was the last in-sync replica must not stay eligible: it could be elected again at once.
     const withIsr = change.isr.length === 0
       ? forgetReplica(partition, leader, minInSync)
-      : withInSync(partition, partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
+      : withInSync(withoutDoubt(partition, change.matched ?? []), partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
     // Elect a new leader if the current one has removed itself from the ISR, because its log is damaged.
     let next = electLeader(withIsr, (id) => isActive(state, id), minInSync);
     const isSameIsr = isSame(partition.isr, change.isr);
@@ -83,7 +93,7 @@ function refusalOf(state: MetadataState, leader: NodeId, partition: PartitionIma
   if (!change.isr.includes(leader) && change.isr.some((id) => !partition.isr.includes(id))) {
     return refused("INELIGIBLE_REPLICA", "A leader that leaves the in-sync replicas cannot add others");
   }
-  const hasLeader = change.isr.length > 0 || partition.elr.some((id) => isActive(state, id));
+  const hasLeader = change.isr.length > 0 || [...partition.isr, ...partition.elr].some((id) => id !== leader && isActive(state, id));
   return hasLeader ? null : refused("INELIGIBLE_REPLICA", "At least one replica must be in sync");
 }
 
@@ -91,24 +101,30 @@ function refusalOf(state: MetadataState, leader: NodeId, partition: PartitionIma
 export function electLeaders(
   state: MetadataState,
   { partitions, isUnclean, isRetry = false }: ElectLeaders,
-  _rules: MetadataRules,
+  rules: MetadataRules,
 ): Decision<MetadataRecord, readonly Election[]> {
-  const elect = (partition: PartitionImage) => isUnclean ? electUnclean(partition, (id) => isActive(state, id)) : electPreferred(partition);
+  const elect = (partition: PartitionImage, { configs }: TopicImage, comparison?: LogComparison): PartitionImage => {
+    if (comparison === undefined) return isUnclean ? partition : electPreferred(partition);
+    const winner = bestLog(state, partition, comparison, isUnclean);
+    if (winner === null) return partition;
+    if (!isUnclean) return withElected(partition, winner, minInSyncOf(state, configs, rules));
+    return { ...withLeader(partition, winner), isr: [winner], elr: [], uncleanEpoch: partition.leaderEpoch + 1 };
+  };
   if (partitions === null) {
     const elected: Election[] = [];
     const records = changePartitions(state, (partition, topic) => {
-      const next = elect(partition);
+      const next = elect(partition, topic);
       if (next !== partition) elected.push({ topic: topic.name, partition: partition.partition, row: done(next) });
       return next;
     });
     return { records, reply: elected };
   }
   const changed = new ChangedPartitions();
-  const reply = partitions.map((key): Election => {
+  const reply = partitions.map(({ comparison, ...key }): Election => {
     const topic = state.topics.get(key.topic);
     const partition = topic?.partitions[key.partition];
     if (topic === undefined || partition === undefined) return { ...key, row: unknown(key, topic) };
-    const next = elect(partition);
+    const next = elect(partition, topic, comparison);
     if (next === partition) return { ...key, row: notElected(partition, isUnclean, isRetry) };
     changed.add(topic, next);
     return { ...key, row: done(next) };
@@ -136,6 +152,9 @@ function notElected(partition: PartitionImage, isUnclean: boolean, isRetry: bool
     return isRetry ? done(partition) : refused("ELECTION_NOT_NEEDED", "Leader election not needed for topic partition.");
   }
   return isUnclean
-    ? refused("ELIGIBLE_LEADERS_NOT_AVAILABLE", "Eligible topic partition leaders are not available.")
+    ? refused(
+      "ELIGIBLE_LEADERS_NOT_AVAILABLE",
+      "No replica runs, or one has not reported the end of its log. Start a replica, or try again",
+    )
     : refused("PREFERRED_LEADER_NOT_AVAILABLE", "The preferred leader was not available.");
 }

@@ -30,31 +30,52 @@ export function forgetReplica(partition: PartitionImage, id: NodeId, minInSync: 
   const { replicas, isr, elr, partitionEpoch } = partition;
   if (!replicas.includes(id)) return partition;
   const rest = { ...partition, isr: isr.filter((other) => other !== id), elr: elr.filter((other) => other !== id) };
-  // If it was the last one, only an unclean election can follow. That election prefers the first replicas, so make this one the last.
-  const wasLast = isr.length + elr.length > 0 && rest.isr.length + rest.elr.length === 0;
-  const order = wasLast ? [...replicas.filter((other) => other !== id), id] : replicas;
-  return { ...rest, replicas: order, elr: eligibleReplicas(rest, rest.isr, minInSync), partitionEpoch: partitionEpoch + 1 };
+  return { ...rest, elr: eligibleReplicas(rest, rest.isr, minInSync), partitionEpoch: partitionEpoch + 1 };
 }
 
+/** Marks a replica as doubtful. Also bumps the partition epoch, which invalidates ISR changes that rely on the reports of its last process. */
+export function withDoubt(partition: PartitionImage, id: NodeId): PartitionImage {
+  const { replicas, partitionEpoch } = partition;
+  if (!replicas.includes(id) || replicas.length === 1) return partition;
+  const doubtful = replicas.filter((other) => other === id || isDoubtful(partition, other));
+  return { ...partition, doubtful, partitionEpoch: partitionEpoch + 1 };
+}
+
+/** Ends the doubt about these replicas. Changes no epoch. */
+export function withoutDoubt({ doubtful: before, ...partition }: PartitionImage, ids: readonly number[]): PartitionImage {
+  const doubtful = before?.filter((id) => !ids.includes(id)) ?? [];
+  return doubtful.length === 0 ? partition : { ...partition, doubtful };
+}
+
+export const isDoubtful = ({ doubtful }: PartitionImage, id: NodeId): boolean => doubtful?.includes(id) === true;
+
 /**
- * Elects a new leader unless the current one is active and in the ISR. The candidates are, in order of preference:
+ * Elects a new leader unless the current one is active, in the ISR and not doubtful. The candidates are, in order of preference:
  * 1. The first active replica that is in the ISR.
  * 2. The first active replica that is an eligible leader replica (ELR).
  *
- * Sets the leader to -1 if there is no candidate.
+ * A doubtful replica is a candidate only if no other replica is eligible. Without a candidate, the partition has no leader and no ISR until
+ * a candidate returns, or `bestLog` chooses among the doubtful replicas.
  */
 export function electLeader(partition: PartitionImage, isActive: IsActive, minInSync: ConfiguredMinInSync): PartitionImage {
   const { leader, replicas, isr, elr } = partition;
-  if (isr.some((id) => id === leader && isActive(id))) return partition;
-  const next = replicas.find((id) => isr.includes(id) && isActive(id)) ?? replicas.find((id) => elr.includes(id) && isActive(id));
-  if (next === undefined) return leader === -1 ? partition : withLeader(partition, -1);
-  const elected = withLeader(partition, next);
-  return isr.includes(next) ? elected : { ...elected, isr: [next], elr: eligibleReplicas(partition, [next], minInSync) };
+  if (isr.some((id) => id === leader && isActive(id) && !isDoubtful(partition, id))) return partition;
+  const isCandidate = (id: NodeId) => isActive(id) && (!isDoubtful(partition, id) || isr.length + elr.length === 1);
+  const next = replicas.find((id) => isr.includes(id) && isCandidate(id)) ?? replicas.find((id) => elr.includes(id) && isCandidate(id));
+  return next === undefined && leader === -1 ? partition : withElected(partition, next ?? -1, minInSync);
 }
 
-/** Returns whether the first replica is in sync, but does not lead. */
-export function mayElectPreferred({ leader, replicas: [preferred], isr }: PartitionImage): boolean {
-  return preferred !== undefined && leader !== preferred && isr.includes(preferred);
+/** Makes a replica of the ISR or the ELR the leader. With -1, all replicas of the ISR move to the ELR. */
+export function withElected(partition: PartitionImage, leader: NodeId | -1, minInSync: ConfiguredMinInSync): PartitionImage {
+  if (leader !== -1 && partition.isr.includes(leader)) return withLeader(partition, leader);
+  const isr = leader === -1 ? [] : [leader];
+  return { ...withLeader(partition, leader), isr, elr: eligibleReplicas(partition, isr, minInSync) };
+}
+
+/** Returns whether the first replica is in sync and not doubtful, but does not lead. */
+export function mayElectPreferred(partition: PartitionImage): boolean {
+  const { leader, replicas: [preferred], isr } = partition;
+  return preferred !== undefined && leader !== preferred && isr.includes(preferred) && !isDoubtful(partition, preferred);
 }
 
 /** Makes the first replica the leader if it is in sync. */
@@ -62,23 +83,13 @@ export function electPreferred(partition: PartitionImage): PartitionImage {
   return mayElectPreferred(partition) ? withLeader(partition, partition.replicas[0]!) : partition;
 }
 
-/** Performs an unclean election: if the partition has no leader, elects its first active replica. Committed records may be lost. */
-export function electUnclean(partition: PartitionImage, isActive: IsActive): PartitionImage {
-  const { leader, replicas, adding } = partition;
-  if (leader !== -1) return partition;
-  // A replica that a move adds may have only the oldest records.
-  const next = replicas.find((id) => isActive(id) && !adding?.includes(id)) ?? replicas.find(isActive);
-  if (next === undefined) return partition;
-  const elected = withLeader(partition, next);
-  return { ...elected, isr: [next], elr: [], uncleanEpoch: elected.leaderEpoch };
-}
-
 /**
  * Sets the leader, and bumps the leader epoch and the partition epoch. The leader epoch changes even if the same broker is elected again,
  * because that broker may have restarted and lost unsynced records.
  */
 export function withLeader(partition: PartitionImage, leader: number): PartitionImage {
-  return { ...partition, leader, leaderEpoch: partition.leaderEpoch + 1, partitionEpoch: partition.partitionEpoch + 1 };
+  const { leaderEpoch, partitionEpoch } = partition;
+  return { ...withoutDoubt(partition, [leader]), leader, leaderEpoch: leaderEpoch + 1, partitionEpoch: partitionEpoch + 1 };
 }
 
 /**

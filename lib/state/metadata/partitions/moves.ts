@@ -4,7 +4,7 @@
  */
 import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId } from "../../../protocol/mod.ts";
 import type { MetadataImage, PartitionImage } from "../image.ts";
-import { withLeader } from "./leadership.ts";
+import { isDoubtful, withLeader, withoutDoubt } from "./leadership.ts";
 
 const NONE: readonly NodeId[] = [];
 
@@ -52,6 +52,7 @@ export function withTarget(partition: PartitionImage, target: readonly NodeId[])
 export function mayEndMove(partition: PartitionImage, minInSync: ConfiguredMinInSync): boolean {
   const { isr, adding, removing, neverInSync } = partition;
   if (!isMoving(partition) || !newReplicas(partition).every((id) => isr.includes(id))) return false;
+  if (isr.some((id) => isDoubtful(partition, id))) return false;
   const replicas = targetReplicas(partition);
   const inSyncBefore = Math.min(without(isr, adding).length, replicas.length);
   return without(isr, removing).length >= Math.max(inSyncBefore, effectiveMinInSync(minInSync, { replicas, neverInSync }));
@@ -79,10 +80,11 @@ function withReplicas(
   removing: readonly NodeId[],
 ): PartitionImage {
   const neverInSync = before.filter((id) => replicas.includes(id));
+  const removed = without(partition.replicas, replicas);
   return {
-    ...partition,
+    ...withoutDoubt(partition, removed),
     replicas,
-    leaderEpoch: partition.leaderEpoch + Number(without(partition.replicas, replicas).length > 0),
+    leaderEpoch: partition.leaderEpoch + Number(removed.length > 0),
     partitionEpoch: partition.partitionEpoch + 1,
     ...neverInSync.length > 0 && { neverInSync },
     ...adding.length > 0 && { adding },

@@ -155,7 +155,7 @@ active proctype cluster() {
   byte candidates;
   do
   :: atomic {
-      if :: step(0) :: step(1) :: step(2) :: !isCalm -> isCalm = true fi;
+      if :: step(0) :: step(1) :: step(2) :: !isCalm && running == ALL -> isCalm = true fi;
       if
       :: LEADS && COUNT(isr) >= 2 && elr == 0 && WITHIN(isr, running) ->
         committed = committed | ((HAS(isr, 0) -> log[0] : ALL) & (HAS(isr, 1) -> log[1] : ALL) & (HAS(isr, 2) -> log[2] : ALL))
@@ -171,5 +171,5 @@ active proctype cluster() {
 done:
 }
 
-/* When the faults have ended, all replicas get in sync without an operator. */
+/* When all nodes run and the faults have ended, all replicas get in sync without an operator. */
 ltl recovers { [] (isCalm -> <> IS_WRITABLE) }

@@ -311,7 +311,7 @@ export class NodeStorage implements Storage {
     }, manifest);
     for (const log of this.#logs.values()) log.repair.endRecovery();
     const { file, at, replayedFrames, replayedBytes, replayedAppends, generations, oldGenerations } = recovered;
-    this.cleanEpoch = recovered.isClean ? manifest?.brokerEpoch : undefined;
+    this.cleanEpoch = recovered.cleanEpoch;
     this.replayedBytes = replayedBytes;
     this.recoveredSequence = at.sequence;
     this.#generations = [...generations];

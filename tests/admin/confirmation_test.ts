@@ -28,6 +28,7 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
   listPermissions: "changes nothing",
   openSession: "adds",
   pinTopic: "can be undone",
+  previewElections: "changes nothing",
   produceRecords: "adds",
   raiseVersionLevel: "keeps all data",
   receiveRecords: "only locks records",

@@ -56,7 +56,7 @@ test("the cluster commands show a failed node, and elect-leaders repairs what it
 });
 
 test("elect-leaders --lose-records makes a replica without the last records the leader, if the others are destroyed", async () => {
-  await using cluster = await TestCluster.start();
+  await using cluster = await TestCluster.start({ settings: { "admin.listener": "127.0.0.1:0" } });
   const { bootstrapServers } = cluster;
   await using admin = await Admin.connect({ bootstrapServers });
   const configs = { "min.insync.replicas": "1" };
@@ -73,7 +73,8 @@ test("elect-leaders --lose-records makes a replica without the last records the 
     { isReal: true, env: { BARNABAS_BOOTSTRAP: bootstrapServers.join(",") } },
     ...["cluster", "elect-leaders", "orders", "--lose-records", "--yes"],
   );
-  expect(elected).toMatchObject({ code: 0, error: "Elected a leader of orders-0\n" });
+  const logs = "orders-0: node 2 ends at offset 1 in epoch 0, node 3 does not answer. Node 2 would lead";
+  expect(elected).toMatchObject({ code: 0, error: `${logs}\nElected a leader of orders-0\n` });
   await using consumer = await Consumer.connect({ bootstrapServers, autoOffsetReset: "earliest" });
   consumer.assign([{ topic: "orders", partition: 0 }]);
   for await (const { value } of consumer) {

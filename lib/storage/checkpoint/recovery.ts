@@ -38,8 +38,8 @@ export interface RecoveryDependencies {
 }
 
 export interface Recovered {
-  /** Whether the node had stopped cleanly. */
-  readonly isClean: boolean;
+  /** The broker epoch in the checkpoint, if the node had stopped cleanly. */
+  readonly cleanEpoch?: number | undefined;
   /** The WAL file to which the node will append, starting at position `at`. */
   readonly file: WalFile;
   readonly at: WalPosition;
@@ -99,7 +99,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
     const generation = (generations.at(-1) ?? from.generation) + 1;
     const at = { ...end, generation, position: 0 };
     return {
-      isClean,
+      cleanEpoch: isClean ? manifest?.brokerEpoch : undefined,
       file: await files.take(generation),
       at,
       replayedFrames,
@@ -123,16 +123,7 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
   for (const generation of generations) if (generation > end.generation) await files.free(generation);
   const file = await files.reopen(end.generation);
   const needed = generations.filter((generation) => generation <= end.generation);
-  return {
-    isClean,
-    file,
-    at: end,
-    replayedFrames,
-    replayedBytes,
-    replayedAppends: replay.appends,
-    generations: needed,
-    oldGenerations: [],
-  };
+  return { file, at: end, replayedFrames, replayedBytes, replayedAppends: replay.appends, generations: needed, oldGenerations: [] };
 }
 
 const frameBytes = ({ entriesBytes, batchesBytes }: FrameHeader): number => FRAME_HEADER_BYTES + entriesBytes + batchesBytes;

@@ -1,3 +1,4 @@
+/** Elections by logs, for tests of the metadata without a controller. */
 import type { MetadataCommand, MetadataImage } from "../../../lib/state/mod.ts";
 
 /** Returns the command with which the controller elects by the logs of partition 0. @param ends the log end of each replica that answers. */

@@ -108,7 +108,10 @@ export function leaderRoutes(api: Api, { services }: AdminContext): void {
     const partitions = rows.map(({ topic, image, partition }) => ({ topic, ...partitionView(image, partition, logs, services) }));
     return { status: 200, body: { partitions, nextCursor } };
   });
+  electionRoutes(api, controller);
+}
 
+function electionRoutes(api: Api, controller: AdminContext["services"]["controller"]): void {
   api.add({
     method: "post",
     path: "/v1/elections/preview",

@@ -5,11 +5,12 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, readFrameHeader } from "../../lib/storage/mod.ts";
 import { executable } from "../compat/support/broker.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { checkTopic } from "./cluster/check.ts";
 import { type Client, librdkafkaProducer, type Place } from "./cluster/clients.ts";
-import { allInSync, allVote, createTopic } from "./cluster/metadata.ts";
+import { allInSync, allVote, createTopic, eventually, partitionsOf } from "./cluster/metadata.ts";
 import { BarnabasCluster, NODES } from "./cluster/nodes.ts";
 
 setDefaultTimeout(120_000);
@@ -96,6 +97,33 @@ test("a snapshot from just before all nodes are killed", async () => {
   await end(NODES, "SIGKILL");
   putBack();
   await start(NODES);
+  await healthy();
+});
+
+/** Returns a function that changes one bit in the last frame of a node's WAL. */
+const lastFrameOf = (node: number) => (): void => {
+  const wal = join(dataOf(node), "wal");
+  const frames = readdirSync(wal).filter((name) => name.endsWith(".wal")).flatMap((name) => {
+    const bytes = readFileSync(join(wal, name));
+    const positions = Array.from({ length: bytes.length / FRAME_ALIGNMENT }, (_, at) => at * FRAME_ALIGNMENT);
+    return positions.flatMap((at) => readFrameHeader(bytes, at) ?? []).map((header) => ({ ...header, name, bytes }));
+  });
+  const { name, bytes, position } = frames.reduce((last, next) => next.sequence > last.sequence ? next : last);
+  bytes[position + FRAME_HEADER_BYTES]! ^= 1;
+  writeFileSync(join(wal, name), bytes);
+};
+
+test.each([["a damaged last frame", lastFrameOf], ["a snapshot", snapshot]])("%s on node 2, while node 1 is stopped", async (_, prepare) => {
+  await end([1], "SIGTERM");
+  await producer.progress.continues();
+  const damage = prepare(2);
+  await producer.progress.continues();
+  await end([2, 3], "SIGKILL");
+  damage();
+  await start([1, 2]);
+  const hasNoLeaders = async () => (await partitionsOf(cluster, 1, place.topic)).every(({ leader }) => leader === -1) || null;
+  await eventually("the wait for node 3", hasNoLeaders);
+  await start([3]);
   await healthy();
 });
 

@@ -16,7 +16,7 @@ const RULES: Readonly<Record<string, RegExp>> = {
   WITHOUT_DOUBT: LOST_RECORD,
   WITHOUT_WAITING_FOR_TWO: LOST_RECORD,
   WITHOUT_BEST_LOG: LOST_RECORD,
-  WITHOUT_BEST_UNCLEAN_LOG: /assertion violated .*log\[/,
+  WITHOUT_BEST_UNCLEAN_LOG: /assertion violated (?!.*committed)/,
   WITHOUT_MATCHING: LOST_RECORD,
   WITHOUT_RESIGNING: NO_RECOVERY,
 };

@@ -4,7 +4,7 @@
  *
  * Many appends can be in flight at once. The shard receives their results in log order.
  */
-import { type Deadline, EXIT_SOFTWARE, invariant, type Io, type TimerHandle } from "../io/mod.ts";
+import { type Deadline, EXIT_SOFTWARE, expiryTime, invariant, type Io, type TimerHandle } from "../io/mod.ts";
 import { kafkaError, type KafkaErrorName } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import type { Now } from "../state/groups/mod.ts";
@@ -152,7 +152,8 @@ export class ShardHost<Command, Append extends { readonly token: number }, S ext
   }
 
   #now(): Now {
-    return { mono: this.#io.clock.mono(), wall: this.#io.clock.wall() };
+    const { clock } = this.#io;
+    return { mono: clock.mono(), wall: clock.wall(), expiry: expiryTime(clock) };
   }
 
   #perform(effects: ShardEffects<Append>): void {

@@ -59,3 +59,4 @@ export type {
 } from "./io.ts";
 export { createAuthority, issueCertificate, loadCredentials, watchCredentials, type WatchedCredentials } from "./tls/credentials.ts";
 export type * from "./tls/types.ts";
+export { expiryTime } from "./time.ts";

@@ -5,7 +5,12 @@ export interface Clock {
   mono(): number;
   /** Milliseconds since 1970. Can jump, so use it only for record timestamps, retention and logs. */
   wall(): number;
+  /** The wall time that a majority of the nodes has reached, or 0 if it is unknown. Only in a cluster: call `expiryTime` instead. */
+  agreed?(): number;
 }
+
+/** Returns the time by which data expires. In a cluster, one wrong clock cannot advance it (decision 92). */
+export const expiryTime = (clock: Clock): number => clock.agreed?.() ?? clock.wall();
 
 export interface Timer {
   cancel(): void;

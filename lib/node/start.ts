@@ -78,7 +78,7 @@ import {
 } from "../controller/mod.ts";
 import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSettings } from "../coordinator/mod.ts";
 import { type Address, type Deadline, InvalidCredentials, type Io, MemoryBudget } from "../io/mod.ts";
-import type { ClusterList } from "../peers/mod.ts";
+import { ClusterClock, type ClusterList } from "../peers/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
 import { type RegistryServices, SchemaCheck, SchemaLog, SchemaParser, schemaTopic } from "../registry/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
@@ -324,7 +324,7 @@ async function loadCertificates({ tls, listeners, attempt }: EarlyContext): Prom
   });
 }
 
-/** Finds out which node this is. A new node joins its cluster here. */
+/** Finds out which node this is. A new node joins its cluster here. All later steps use the time of the cluster. */
 async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<StartContext> {
   const { config, settings, cluster, tls, tuning } = context;
   const configured = toNodeId(settings.nodeId);
@@ -340,7 +340,8 @@ async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<St
   facts.joinProblem = null;
   const nodeId = place.nodeId ?? configured;
   config.setDefaults(new Map([["node.id", String(nodeId)]]));
-  return { ...context, nodeId, seat: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
+  const io = { ...context.io, clock: new ClusterClock(context.io.clock) };
+  return { ...context, io, nodeId, seat: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
 }
 
 async function openHttpListeners({ io, config, settings, meter, attempt, tls, memory }: EarlyContext, facts: FactCollector) {
@@ -653,7 +654,7 @@ function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext
     certificates,
     peerConnectionsCreated: () => links?.network.connectionsCreated ?? 0,
     followerLags: () => links?.replicator.lags() ?? [],
-    verifyPart: (...part) => verifyPart(nodeId, storage, links?.replicator.remote ?? null, ...part),
+    verifyPart: (...part) => verifyPart(services.io.timers, nodeId, storage, links?.replicator.remote ?? null, ...part),
   };
   admin?.serve(needs);
   parts.registry?.serve(needs);

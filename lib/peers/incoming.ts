@@ -132,11 +132,11 @@ export class IncomingConnection implements FrameHandler {
   }
 
   open(own: Introduction, peer: HelloRequest, handler: PurposeHandler, reportedSequence: number): void {
-    const { settings } = this.#context;
+    const { settings, clock } = this.#context;
     this.#opened = { peer, handler, version: commonVersion(own, peer) };
     this.socket.frameBytesMax = settings.messageBytesMax;
     this.socket.buffers = handler.buffers ?? null;
-    this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem: null, reportedSequence }));
+    this.socket.write(this.#encode(Hello, 0, this.#greetingId!, { ...own, problem: null, reportedSequence, wallMs: clock.own.wall() }));
     // The other node sends the pings, and closes the connection if this node does not answer them. This check only detects that the other
     // node has disappeared.
     this.socket.watch(longestPingInterval(settings, peer.purpose) * settings.missedPingsMax, 2, this.#context.delays, () => true);
@@ -169,7 +169,8 @@ export class IncomingConnection implements FrameHandler {
     }
     readClientId(reader, true);
     if (apiKey !== Ping.key) return this.#opened.handler.onRequest(this, request, reader, bufferRef);
-    const respond = (): void => this.respond(Ping, correlationId, this.#context.delays.own);
+    const { delays, clock } = this.#context;
+    const respond = (): void => this.respond(Ping, correlationId, { ...delays.own, wallMs: clock.own.wall() });
     if (decode(Ping.request, apiVersion, reader).probesDisk) this.#context.probeDisk(respond);
     else respond();
   }

@@ -80,6 +80,9 @@ const release = {
 /** The sender's `peer.round.trip.max.ms`. */
 const roundTripMaxMs = tagged(2, 0, int32, BASE_ROUND_TRIP_MAX_MS);
 
+/** The wall clock of the responding node. 0 from older versions. */
+const wallMs = tagged(23, 0, int64, 0);
+
 /**
  * The first request after the authentication. It always has version 0, because the nodes do not know each other's versions yet. To extend
  * it, add tagged fields.
@@ -122,6 +125,7 @@ export const Hello = api(
       isRemoved: tagged(15, 0, bool, false),
       roundTripMaxMs,
       ...release,
+      wallMs,
     },
   }),
 );
@@ -192,7 +196,7 @@ export const Ping = api(
     apiKey: PING_KEY,
     versions,
     flexible: 0,
-    /** The `DelayReport` of the responding node. Older versions neither send nor read it. */
-    fields: { syncMs: tagged(0, 1, int32, 0), pauseMs: tagged(1, 1, int32, 0) },
+    /** The `DelayReport` and the time of the responding node. Older versions neither send nor read them. */
+    fields: { syncMs: tagged(0, 1, int32, 0), pauseMs: tagged(1, 1, int32, 0), wallMs },
   }),
 );

@@ -1,5 +1,6 @@
 /** The transport between the nodes of a cluster: connections, handshake, pings and round trips. Other modules send their messages on it. */
 export type { PeerSecurity } from "./authentication.ts";
+export { ClusterClock } from "./cluster_clock.ts";
 export { Delays } from "./delays.ts";
 export {
   type Introduction,

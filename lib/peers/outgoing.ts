@@ -15,6 +15,7 @@ import {
 } from "../protocol/mod.ts";
 import { certificateProblem, newNonce, type PeerSecurity, Proofs, WRONG_SECRET } from "./authentication.ts";
 import type { RoundTrips } from "./round_trips.ts";
+import type { ClusterClock } from "./cluster_clock.ts";
 import type { ConnectionLog } from "./connection_log.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
 import { commonVersion, type Identity, wrongNode } from "./handshake.ts";
@@ -37,6 +38,7 @@ export interface PeerContext {
   readonly log: ConnectionLog;
   readonly roundTrips: RoundTrips;
   readonly delays: Delays;
+  readonly clock: ClusterClock;
   readonly probeDisk: (done: () => void) => void;
 }
 
@@ -251,7 +253,8 @@ export class OutgoingConnection implements FrameHandler {
   }
 
   #introduce(framed: FramedSocket): void {
-    const { identity } = this.#context;
+    const { identity, clock } = this.#context;
+    const sentAt = clock.mono();
     const { directoryId, recoveredSequence } = identity.disk ?? { directoryId: ZERO_UUID, recoveredSequence: 0 };
     const introduction = { ...identity.introduce(), purpose: this.#purpose, receiverId: this.peerId, directoryId, recoveredSequence };
     this.#request(Hello, 0, { ...introduction, hasController: identity.cluster?.hasController ?? false }, (other) => {
@@ -264,6 +267,7 @@ export class OutgoingConnection implements FrameHandler {
       if (forgotten !== null) return framed.close(forgotten);
       if (problem === null) {
         identity.accepted(other);
+        clock.reported(this.peerId, other.wallMs, sentAt);
         return this.#opened(framed, commonVersion(own, other));
       }
       this.#refuse(framed, problem);
@@ -294,10 +298,11 @@ export class OutgoingConnection implements FrameHandler {
   }
 
   #ping(): void {
-    const { io: { clock }, delays } = this.#context;
+    const { clock, delays } = this.#context;
     const sentAt = clock.mono();
     this.request(Ping, {}, (report) => {
       delays.reported(this.peerId, report);
+      clock.reported(this.peerId, report.wallMs, sentAt);
       this.#owner.onRoundTrip?.(clock.mono() - sentAt);
     });
   }

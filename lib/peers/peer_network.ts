@@ -8,6 +8,7 @@ import { type Address, invariant, type Io } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import { NO_SECURITY } from "./authentication.ts";
 import { RoundTrips } from "./round_trips.ts";
+import { ClusterClock } from "./cluster_clock.ts";
 import { ConnectionLog } from "./connection_log.ts";
 import { Delays } from "./delays.ts";
 import { Identity, type LocalNode } from "./handshake.ts";
@@ -38,11 +39,14 @@ export class PeerNetwork {
   /** Number of connections that were opened to nodes that have left the list. */
   #createdBefore = 0;
 
-  /** @param nodes the first list of nodes. See `setNodes`. */
+  /** @param nodes the first list of nodes. See `setNodes`. If `io` has a `ClusterClock`, the network keeps it up to date. */
   constructor(io: Io, local: LocalNode, nodes: readonly PeerNode[], settings: Partial<PeerSettings> = {}) {
     const all = { ...defaultPeerSettings, ...settings };
     const roundTrips = new RoundTrips(all.roundTripMaxMs);
+    const clock = io.clock instanceof ClusterClock ? io.clock : new ClusterClock(io.clock);
+    this.#users.push(clock);
     this.context = {
+      clock,
       io,
       identity: new Identity(local, () => [local.nodeId, ...this.others], roundTrips),
       settings: all,

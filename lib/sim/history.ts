@@ -51,6 +51,8 @@ export interface Produced extends Operation, PartitionId {
   readonly key?: string;
   /** True if the record has no value and deletes its key. Compaction may remove it, together with all earlier records of the key. */
   readonly isTombstone?: boolean;
+  /** The virtual time at which a correct clock shows the record's timestamp. Set only in topics with `retention.ms`. */
+  readonly stampedAt?: number;
   /** Name of the record's transaction, if any. If set, `outcome` and `completedAt` describe the whole transaction. */
   readonly transaction?: string;
 }
@@ -178,7 +180,7 @@ export interface FinalRead extends PartitionId {
   /** Name that identifies this read in error messages. Each partition is read more than once, before and after a broker restart. */
   readonly reader: string;
   readonly logStart: number;
-  /** Set if each replica applies a retention limit on its own schedule. A later leader may then have a lower `logStart`. */
+  /** Set after an unclean election, which may leave the replicas with different starts. A later leader may then have a lower `logStart`. */
   readonly isStartOfOneReplica?: true;
   readonly end: number;
   /** All records between `logStart` and `end`, in offset order. */

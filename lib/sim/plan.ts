@@ -62,6 +62,8 @@ export type ProcessFault =
   | NodeFault & Lasting & { readonly kind: "stop" }
   /** The wall clock jumps by `deltaMs`, forwards or backwards. */
   | NodeFault & { readonly kind: "wallJump"; readonly deltaMs: number }
+  /** The wall clock of one node of a cluster is wrong by `deltaMs`, which is longer than the default retention, and is then corrected. */
+  | NodeFault & Lasting & { readonly kind: "wrongClock"; readonly deltaMs: number }
   /** The monotonic clock and the wall clock run at `rate` times their normal speed. */
   | NodeFault & Lasting & { readonly kind: "drift"; readonly rate: number };
 

@@ -103,6 +103,7 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   pause: ["node", "forMs"],
   stop: ["node", "forMs"],
   wallJump: ["node", "deltaMs"],
+  wrongClock: ["node", "forMs", "deltaMs"],
   drift: ["node", "forMs", "rate"],
   clientPause: ["machine", "forMs"],
   clientDrift: ["machine", "forMs", "rate"],

@@ -155,7 +155,16 @@ export interface OtherReplicas {
   read(node: NodeId, id: TopicIdPartition, fromOffset: number, endOffset: number): Promise<ReplicaCopy | null | string>;
 }
 
+/** The part of a replicated partition in retention: only its leader decides, and the followers copy the log start (decision 92). */
+export interface RetentionLeader {
+  readonly isLeader: boolean;
+  /** Deletes the records below `offset` on the followers, and then in this log. Does nothing while an earlier call is pending. */
+  expire(offset: number): Promise<void>;
+}
+
 export interface PartitionLog extends TopicIdPartition {
+  /** Null if the log has no other replicas. Retention then deletes its records directly. */
+  replication: RetentionLeader | null;
   /** First offset that can be read. DeleteRecords and retention advance it. Only `truncateTo` can lower it. */
   readonly logStartOffset: number;
   /** Offset of the next record. Records from `durableEndOffset` to this offset are not durable yet. */

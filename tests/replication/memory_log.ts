@@ -41,6 +41,7 @@ interface Stored {
 }
 
 export class MemoryLog implements PartitionLog {
+  replication: PartitionLog["replication"] = null;
   readonly topicId: Uuid;
   readonly partition: number;
   readonly batches: Stored[] = [];

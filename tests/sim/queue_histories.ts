@@ -21,6 +21,10 @@ export const queueCases = (history: (...events: HistoryEvent[]) => readonly Hist
     },
     invalid: {
       "a skipped record": history(...end),
+      "a skipped record in a topic with retention": history(
+        { ...job, kind: "changed", change: "createTopic", detail: "retention.ms=1000", outcome: "ok" },
+        ...end,
+      ),
       "a skipped record that is the last of its key": history(keyed, ...end),
       "a rejection without a dead letter": history(got, { ...accepted, type: "reject" }, ...end),
       "a reset without an effect": history(got, accepted, reset, ...end),

@@ -260,7 +260,7 @@ function* clocks({ answered }: Cluster): Iterable<Finding> {
       severity: "warning",
       nodes: [node.id],
       problem: `The clock of node ${node.id} is ${Math.abs(seconds)} s ${seconds > 0 ? "ahead of" : "behind"} that of node ${median.id}`,
-      impact: "Retention, timestamps of records, and timeouts of transactions depend on the node that leads a partition",
+      impact: "The cluster uses the median of its clocks. A second wrong clock can make retention delete records too early",
       fixes: [fix("Synchronize the clocks of all machines, for example with systemd", "timedatectl set-ntp true")],
     };
   }

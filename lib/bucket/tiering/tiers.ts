@@ -2,7 +2,7 @@
  * The controller's work for tiered topics (decision 87). After each manifest, it begins and ends the tiering of partitions, applies their
  * retention, lets logs catch up after an unclean election, and tells the replicas which records may leave their disks.
  */
-import { invariant } from "../../io/mod.ts";
+import { expiryTime, invariant } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { UploadedLog } from "../../replication/types.ts";
 import { isTiered, type TierChange } from "../../state/mod.ts";
@@ -144,7 +144,9 @@ export class Tiers {
   /** Returns the time that retention uses. */
   #retentionTime(): number {
     const { clock } = this.#context.services.io;
-    const [nowMs, jumpMs] = [clock.wall(), clock.wall() - clock.mono() - this.#clockOffsetMs];
+    const nowMs = expiryTime(clock);
+    if (nowMs === 0) return -Infinity;
+    const jumpMs = nowMs - clock.mono() - this.#clockOffsetMs;
     this.#clockOffsetMs += jumpMs;
     if (jumpMs > CLOCK_JUMP_MS && this.areInUse) {
       this.#expiresFrom = clock.mono() + CLOCK_PAUSE_MS;

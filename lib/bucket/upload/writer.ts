@@ -1,5 +1,5 @@
 /** Keeps the bucket up to date while this node is the controller. It is the only writer of manifests, and the only one that deletes objects. */
-import { invariant } from "../../io/mod.ts";
+import { expiryTime, invariant } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
 import { refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { type Catalog, Draft } from "../catalog/catalog.ts";
@@ -296,7 +296,8 @@ export class Writer {
   #expire(draft: Draft): boolean {
     const { snapshots, deletions, header } = draft.catalog;
     const { bucket, topics } = this.#context.services.controller.image;
-    const firstKept = snapshots.findLastIndex(({ atMs }) => atMs + undoMs(this.#context) <= draft.nowMs);
+    const nowMs = expiryTime(this.#context.services.io.clock);
+    const firstKept = snapshots.findLastIndex(({ atMs }) => atMs + undoMs(this.#context) <= nowMs);
     if (firstKept <= 0 || deletions.some(({ kind }) => kind === "lost")) return false;
     // The time begins anew with a restore, which may be late or lack the old setting. In an emptied bucket, the numbers begin anew too.
     if (snapshots[firstKept]!.number < bucket!.restoredManifest && bucket!.restoredManifest <= header!.number) return false;

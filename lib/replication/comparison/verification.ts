@@ -2,7 +2,7 @@
  * Compares the replicas of a partition, a limited part at a time. Each replica reads the records from its own disk, and repairs the damage
  * that it finds. Only checksums cross the network.
  */
-import type { Deadline } from "../../io/mod.ts";
+import type { Deadline, Timers } from "../../io/mod.ts";
 import type { NodeId, TopicIdPartition } from "../../protocol/mod.ts";
 import type { PartitionImage } from "../../state/mod.ts";
 import type { LogDigest, Storage } from "../../storage/types.ts";
@@ -12,7 +12,7 @@ export interface ReplicaFinding {
   /**
    * - `repaired`: the replica was damaged, and is intact now.
    * - `damaged`: the replica cannot read some records.
-   * - `different`: the replica has intact records, but not the same ones as the others.
+   * - `different`: the replica has intact records, but not the same ones as the others, or another log start.
    * - `unchecked`: the replica did not answer, or does not have the records yet.
    */
   readonly kind: "repaired" | "damaged" | "different" | "unchecked";
@@ -33,10 +33,14 @@ export interface VerifiedPart {
 /** Checks the next committed records between the offsets `from` and `end`. */
 export type VerifyPart = (id: Replicated, from: number, end: number, deadline: Deadline) => Promise<VerifiedPart>;
 
-type Replicated = TopicIdPartition & Pick<PartitionImage, "replicas" | "isr">;
+type Replicated = TopicIdPartition & Pick<PartitionImage, "leader" | "replicas" | "isr"> & { readonly isTiered: boolean };
+
+/** Time in which all in-sync replicas apply a new log start. */
+const FOLLOW_MS = 1_000;
 
 /** @param remote null on a single node. */
 export async function verifyPart(
+  timers: Timers,
   nodeId: NodeId,
   storage: Pick<Storage, "log">,
   remote: RemoteReplicas | null,
@@ -59,6 +63,14 @@ export async function verifyPart(
   };
   const logs = await digestsOf(id.replicas, 0, 0);
   const inSync = logs.filter(({ node }) => id.isr.includes(node));
+  const highestStart = Math.max(...inSync.map(({ logStartOffset }) => logStartOffset));
+  const isBehind = ({ logStartOffset }: LogDigest) => logStartOffset < highestStart;
+  // Each replica of a tiered partition frees its own disk.
+  if (from === 0 && !id.isTiered && inSync.some(isBehind)) {
+    await new Promise<void>((resolve) => timers.after(FOLLOW_MS, resolve));
+    const later = await digestsOf(inSync.map(({ node }) => node), 0, 0);
+    if (later.some(isBehind)) findings.push(...otherStarts(later, id.leader));
+  }
   const endOffset = Math.min(end, ...(inSync.length > 0 ? inSync : logs).map(({ highWatermark }) => highWatermark));
   const start = Math.max(from, ...logs.map(({ logStartOffset }) => logStartOffset));
   if (logs.length === 0 || start >= endOffset) return { offsetCount: 0, nextOffset: null, endOffset: start, findings };
@@ -71,6 +83,15 @@ export async function verifyPart(
   return { offsetCount: next - start, nextOffset: next < endOffset ? next : null, endOffset, findings };
 }
 
+/** Names the replicas whose log start differs from that of the leader. */
+function otherStarts(logs: readonly (LogDigest & { readonly node: NodeId })[], leader: number): readonly ReplicaFinding[] {
+  const first = logs.find(({ node }) => node === leader) ?? logs[0]!;
+  return logs.filter(({ logStartOffset }) => logStartOffset !== first.logStartOffset).map(({ node, logStartOffset }) => {
+    const detail = `its log starts at offset ${logStartOffset}, and that of node ${first.node} at ${first.logStartOffset}`;
+    return { kind: "different", node, detail };
+  });
+}
+
 /** Compares the digests of the records from the offset `from` on. */
 function findingsOf(digests: readonly (LogDigest & { readonly node: NodeId })[], from: number): readonly ReplicaFinding[] {
   const findings: ReplicaFinding[] = [];
@@ -78,7 +99,7 @@ function findingsOf(digests: readonly (LogDigest & { readonly node: NodeId })[],
     if (repaired > 0) findings.push({ kind: "repaired", node, detail: `it has repaired damage at or after offset ${from}` });
     if (damage !== null) findings.push({ kind: "damaged", node, detail: damage });
   }
-  // Each replica compacts and deletes records at its own time.
+  // Each replica compacts at its own time, and retention may have deleted records meanwhile.
   const comparable = digests.filter(({ damage, isCompacted, logStartOffset }) => damage === null && !isCompacted && logStartOffset <= from);
   for (const { node, checksum, nextOffset } of comparable) {
     const others = comparable.filter((other) => other.checksum !== checksum || other.nextOffset !== nextOffset).map(({ node }) => node);

@@ -83,7 +83,9 @@ export class ReplicaReceiver implements PurposeHandler {
       // The registration makes an unverified log doubtful. Only then may it be emptied, if that is necessary.
       const isBusy = partition === null || partition.isUnverified && !this.#replicas!.isRegistered;
       const copied = results[at] = isBusy ? BUSY : partition.copy(item.leaderEpoch, item.highWatermark, item, bufferRef);
-      if (copied.result !== "copied") done();
+      // A full disk refuses records, and gets its space back only through the leader's log start.
+      if (copied.matchedEnd !== undefined) partition!.whenCopied(copied.matchedEnd, item.logStartOffset, done);
+      else if (copied.result !== "copied") done();
       else {
         partition!.whenCopied(copied.endOffset, item.logStartOffset, (error) => {
           if (error !== null) results[at] = BUSY;

@@ -284,7 +284,7 @@ export class FollowerSender {
     followed.throttle.sent(read.byteLength);
     if (read.byteLength === 0 && !hasNews(partition, progress, this.id)) return null;
     const item = itemOf(partition, progress, read);
-    progress.sent(endOf(read, progress.next), partition.highWatermark, partition.localStartOffset);
+    progress.sent(endOf(read, progress.next), partition.highWatermark, item.logStartOffset as number);
     return { item, read };
   }
 
@@ -363,7 +363,7 @@ export class FollowerSender {
     if (result.result === "copied") {
       this.#slowCheck.progressed(partition);
       this.#events.progressed(partition, this.id, progress);
-      if (progress.next < partition.logEndOffset || progress.sentLogStart < partition.localStartOffset) return this.#add(followed);
+      if (progress.next < partition.logEndOffset || progress.sentLogStart < logStartFor(partition, progress)) return this.#add(followed);
       // The next records will contain the new high watermark. If none follow soon, it is sent alone.
       return this.committed();
     }
@@ -399,7 +399,7 @@ export class FollowerSender {
 
 /** Returns the item that carries `read`, the records from `progress.next` on. */
 function itemOf(partition: LocalPartition, progress: FollowerProgress, read: LogRead): ReplicateItem {
-  const { leaderEpoch, highWatermark, localStartOffset: logStartOffset } = partition;
+  const { leaderEpoch, highWatermark } = partition;
   const { next } = progress;
   return {
     topicId: partition.topicId,
@@ -408,7 +408,7 @@ function itemOf(partition: LocalPartition, progress: FollowerProgress, read: Log
     startOffset: next,
     previousEpoch: partition.epochAt(next - 1),
     startEpoch: progress.isMatched ? -1 : partition.epochAt(next),
-    logStartOffset,
+    logStartOffset: logStartFor(partition, progress),
     highWatermark,
     records: read.byteLength === 0 ? NO_RECORDS : read.chunks,
     outOfSyncEpoch: outOfSyncEpochOf(partition.image),
@@ -416,10 +416,15 @@ function itemOf(partition: LocalPartition, progress: FollowerProgress, read: Log
   };
 }
 
+/** Returns the log start for a follower. Retention deletes on the followers first, once they have all records before the new start. */
+function logStartFor({ localStartOffset, expiringTo }: LocalPartition, { isMatched, next }: FollowerProgress): number {
+  return isMatched && next >= expiringTo ? Math.max(localStartOffset, expiringTo) : localStartOffset;
+}
+
 /** Returns whether to send a request for this partition although there are no new records. */
 function hasNews(partition: LocalPartition, progress: FollowerProgress, follower: NodeId): boolean {
-  const { highWatermark, localStartOffset, logEndOffset, image } = partition;
-  if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < localStartOffset;
+  const { highWatermark, logEndOffset, image } = partition;
+  if (progress.isMatched) return progress.sentHighWatermark < highWatermark || progress.sentLogStart < logStartFor(partition, progress);
   // The logs of a new topic are all empty. Thousands of topics may be created at once, so compare them only after the first append.
   // A move ends only after the followers that it removes have answered, and so does a doubt.
   return logEndOffset > 0 || !image.isr.includes(follower) || image.removing !== undefined || image.doubtful !== undefined;

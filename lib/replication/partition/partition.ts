@@ -3,7 +3,7 @@
  * KIP-101 and KIP-320 (epochs), KIP-966 (min.insync.replicas).
  */
 import type { TopicConfig } from "../../config/mod.ts";
-import { type BufferRef, type Deadline, invariant, type Io, unpooled } from "../../io/mod.ts";
+import { type BufferRef, type Deadline, DeadlineExceeded, invariant, type Io, unpooled } from "../../io/mod.ts";
 import { effectiveMinInSync, type Int64, type KafkaErrorName, type NodeId, type Uuid } from "../../protocol/mod.ts";
 import {
   baseOffsetOf,
@@ -63,6 +63,9 @@ export interface ReplicationListener {
 /** How long after a fetch a follower asks for prompt high watermarks. Longer than the usual `fetch.max.wait.ms`. */
 const CONSUMER_PRESENT_MS = 30_000;
 
+/** Longest time for which retention waits for followers. */
+const EXPIRY_MS = 60_000;
+
 const FILLING = { error: "NOT_LEADER_OR_FOLLOWER", why: "it is being restored from the bucket" } as const;
 
 export class LocalPartition implements Partition {
@@ -106,6 +109,8 @@ export class LocalPartition implements Partition {
   #appendedBytes = 0;
   /** Number of calls of `advanceLogStart` that wait for the disk. */
   #deletingCount = 0;
+  /** The log start that retention has chosen, while the followers apply it. Otherwise 0. */
+  #expiringTo = 0;
   #isClosed = false;
   /** Time until which this follower expects fetches of consumers. 0 if it does not. */
   #consumersUntil = 0;
@@ -204,6 +209,9 @@ export class LocalPartition implements Partition {
   }
   get localStartOffset(): number {
     return this.#log.logStartOffset;
+  }
+  get expiringTo(): number {
+    return this.#expiringTo;
   }
   get isDeleting(): boolean {
     return this.#deletingCount > 0;
@@ -448,18 +456,37 @@ export class LocalPartition implements Partition {
   }
 
   async advanceLogStart(target: number, deadline: Deadline): Promise<number> {
-    if (target > this.#log.logStartOffset) {
-      this.#deletingCount++;
-      try {
-        await this.#log.advanceLogStart(target, deadline);
-      } finally {
-        this.#deletingCount--;
-      }
-      this.#watchers.notify();
-      this.#listener?.appended(this);
-    }
+    if (target > this.#log.logStartOffset) await this.#deleteBefore(target, deadline);
     await this.#deletions.complete(target, deadline);
     return this.logStartOffset;
+  }
+
+  /** Applies retention. The followers delete first, so that clients never see a log start that a failover could undo. */
+  async expire(offset: number): Promise<void> {
+    invariant(this.isLeader && offset <= this.highWatermark, "only a leader applies retention, and only to committed records");
+    if (this.#expiringTo > 0) return;
+    this.#expiringTo = offset;
+    this.#listener?.appended(this);
+    try {
+      await this.#deletions.complete(offset, this.#io.deadlines.in("retention", EXPIRY_MS)).catch((error: unknown) => {
+        // An eligible replica may be away for days, and the disk must not fill meanwhile.
+        if (!(error instanceof DeadlineExceeded)) throw error;
+      });
+      if (this.isLeader) await this.#deleteBefore(offset, this.#io.deadlines.in("retention", EXPIRY_MS));
+    } finally {
+      this.#expiringTo = 0;
+    }
+  }
+
+  async #deleteBefore(offset: number, deadline: Deadline): Promise<void> {
+    this.#deletingCount++;
+    try {
+      await this.#log.advanceLogStart(offset, deadline);
+    } finally {
+      this.#deletingCount--;
+    }
+    this.#watchers.notify();
+    this.#listener?.appended(this);
   }
 
   abortedTransactions(from: number, end: number): Promise<readonly AbortedRange[]> {
@@ -482,7 +509,7 @@ export class LocalPartition implements Partition {
     if (copied.result === "copied") {
       if (this.#log.logEndOffset > endBefore) this.#readableBytes.appended(this.#log.logEndOffset, leader.records.length);
       this.#step({ kind: "leaderCommitted", highWatermark, end: copied.endOffset });
-    } else if (copied.matchedEnd !== undefined && this.uploadedEnd >= 0) {
+    } else if (copied.matchedEnd !== undefined) {
       // A full disk gets its space back only when the records on it are known to be committed.
       this.#step({ kind: "leaderCommitted", highWatermark, end: copied.matchedEnd });
     }
@@ -606,6 +633,7 @@ export class LocalPartition implements Partition {
     }
     if (!this.isReplicated && state.replicas.length > 1) this.#aloneUntil = this.#log.logEndOffset;
     if (state.leaderEpoch >= this.leaderEpoch) this.#image = state;
+    this.#log.replication = this.isReplicated ? this : null;
     this.#tombstones.update(this.#image);
     this.#step({ kind: "metadata", state });
     if (this.isLeader) this.#log.uncleanEpoch = this.#image.uncleanEpoch;

@@ -287,7 +287,15 @@ export class Nodes {
   }
 }
 
-const PROCESS_FAULTS: ReadonlySet<string> = new Set<ProcessFault["kind"]>(["kill", "powerLoss", "pause", "stop", "wallJump", "drift"]);
+const PROCESS_FAULTS: ReadonlySet<string> = new Set<ProcessFault["kind"]>([
+  "kill",
+  "powerLoss",
+  "pause",
+  "stop",
+  "wallJump",
+  "wrongClock",
+  "drift",
+]);
 const isOfProcess = (fault: ProcessFault | DiskFault): fault is ProcessFault => PROCESS_FAULTS.has(fault.kind);
 
 /**

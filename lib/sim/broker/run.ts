@@ -22,6 +22,7 @@ import {
   type VoterFault,
   type WorkloadPlan,
 } from "../plan.ts";
+import { earlyExpiries } from "../oracles/early_expiry.ts";
 import { configureLog } from "../../telemetry/mod.ts";
 import type { Draws } from "../random.ts";
 import { Violation, World } from "../world.ts";
@@ -29,6 +30,7 @@ import { workloadOf } from "../workloads/mod.ts";
 import type { Workload, WorkloadContext } from "../workloads/types.ts";
 import { injectRemoval } from "../cluster/balancing.ts";
 import { ClusterChecks } from "../cluster/checks.ts";
+import { hasTrueTime } from "../cluster/wrong_clock.ts";
 import { BALANCER, isBalanced } from "../cluster/load_balancer.ts";
 import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
 import { withOutdatedReads, withUnconfirmedDeletions } from "../cluster/outdated_reads.ts";
@@ -169,6 +171,8 @@ export class BrokerRun {
         if (wrong !== undefined) this.#world.fail(wrong);
       }
     }
+    const [early] = hasTrueTime(this.#plan) ? earlyExpiries(this.#history) : [];
+    if (early !== undefined) this.#world.fail(early);
   }
 
   #apply(fault: Fault): void {

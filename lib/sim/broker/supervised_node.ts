@@ -168,6 +168,9 @@ export class SupervisedNode {
       }
       case "wallJump":
         return clock.jump(fault.deltaMs);
+      case "wrongClock":
+        this.#world.after(fault.forMs, "node.clock", null, () => clock.jump(-fault.deltaMs));
+        return clock.jump(fault.deltaMs);
       case "drift":
         clock.drift(fault.rate);
         this.#world.after(fault.forMs, "node.clock", null, () => clock.drift(1));

@@ -27,10 +27,11 @@ export type Shared = Pick<WorkloadContext, "world" | "count" | "nextRecordId">;
  * start of a node.
  */
 const LEFT_OUT: ReadonlySet<Fault["kind"]> = new Set(["drift", "clientPause", ...FORGETFUL_DISKS]);
+const NEED_OTHERS: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "damage", "wrongClock"]);
 
 export function appliesTo(fault: Fault, nodes: number): boolean {
   if (LEFT_OUT.has(fault.kind)) return false;
-  return nodes > 1 || "node" in fault && fault.node === 1 && fault.kind !== "newDisk" && fault.kind !== "damage";
+  return nodes > 1 || "node" in fault && fault.node === 1 && !NEED_OTHERS.has(fault.kind);
 }
 
 const idsOf = (topics: readonly TopicImage[]) => new Set(topics.map(({ topicId }) => topicId));

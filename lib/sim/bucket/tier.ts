@@ -21,7 +21,9 @@ export const bucketTier: Tier = {
     const base = clusterPlan(seed, "log");
     const nodes = draws.chance(0.2) ? 1 : base.nodes;
     const horizonMs = Math.round(draws.between(0.3, 1) * base.horizonMs);
-    const faults = base.faults.filter((fault) => fault.at < horizonMs && appliesTo(fault, nodes));
+    const faults = base.faults.filter((fault) => fault.at < horizonMs && appliesTo(fault, nodes))
+      // A rescue leaves a single node, which needs a correct clock.
+      .map((fault) => fault.kind === "wrongClock" ? { ...fault, forMs: Math.min(fault.forMs, horizonMs - fault.at) } : fault);
     const has = (...kinds: Fault["kind"][]) => faults.some(({ kind }) => kinds.includes(kind));
     const own = drawWorkload(draws, nodes > 1 && !has("damage") && draws.chance(has("newDisk") ? 0.7 : 0.2), !has("wallJump"));
     const mover = moves.plan(draws);

@@ -5,7 +5,7 @@
  * - Reads of records and offsets in runs with clock drift. A deposed leader may then believe that its lease is still valid.
  */
 import type { History, HistoryEvent } from "../history.ts";
-import { changesOf, lossesOf, partitionName } from "../oracles/facts.ts";
+import { changesOf, partitionName } from "../oracles/facts.ts";
 
 type Kinds = ReadonlySet<HistoryEvent["kind"]>;
 
@@ -32,15 +32,11 @@ export function withOutdatedReads(history: History, healedAt: number, hasDrift: 
  *
  * A leader exposes a new log start offset before its followers have it, so a failover can undo the deletion, as in Apache Kafka. To allow
  * this, each read of a log start offset is treated as still in progress until the deletion succeeds.
- *
- * Retention is never confirmed, so the log start of a topic with a retention limit may also go back between two final reads.
  * @param healedAt time from which all replicas have the same records.
  */
 export function withUnconfirmedDeletions(history: History, healedAt: number): History {
   const confirmed = changesOf(history, "deleteRecords").filter(({ outcome }) => outcome === "ok");
-  const { retained } = lossesOf(history);
   return history.map((event) => {
-    if (event.kind === "finalRead" && retained.has(event.topic)) return { ...event, isStartOfOneReplica: true };
     if (event.kind !== "logStartSeen" || event.offset === 0) return event;
     const causes = confirmed.filter((deletion) =>
       partitionName(deletion) === partitionName(event) && Number(deletion.detail) >= event.offset

@@ -15,6 +15,7 @@ import { allowsSingleCopy, minInSync } from "../workloads/min_in_sync.ts";
 import { workloadOf } from "../workloads/mod.ts";
 import { drawClusterFaults, drawDamage, drawForgetfulDisk, drawLongAbsence, drawLostDisk, drawMaintenance } from "./draw_faults.ts";
 import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
+import { withWrongClock } from "./wrong_clock.ts";
 
 /** Fraction of runs with five nodes instead of three. */
 const FIVE_NODES_CHANCE = 0.1;
@@ -193,7 +194,7 @@ export function clusterPlan(seed: number, chosen: typeof KINDS[number] | "transa
   );
   const allowsHttp = (kind === "log" || kind === "sequences") && !faults.some((fault) => fault.kind === "drift");
   if (allowsHttp && draws("http?").chance(HTTP_CHANCE)) workloads.push(httpCluster.plan(draws("http")));
-  return {
+  return withWrongClock({
     tier: "cluster",
     seed,
     horizonMs,
@@ -211,5 +212,5 @@ export function clusterPlan(seed: number, chosen: typeof KINDS[number] | "transa
     },
     workloads,
     faults,
-  };
+  });
 }

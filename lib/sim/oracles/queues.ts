@@ -23,11 +23,10 @@ function resetsOf(history: History) {
 }
 
 /**
- * Returns a function that tells whether an earlier leader may have lacked a record. Each replica applies retention and compaction on its own
+ * Returns a function that tells whether an earlier leader may have lacked a record. Each replica compacts on its own
  * schedule, and a deletion that was not confirmed can be undone.
  */
 function mayBeRemoved(history: History): (job: Job, recordId: string) => boolean {
-  const { retained } = lossesOf(history);
   const deletions = changesOf(history, "deleteRecords").filter(({ outcome }) => outcome === "unknown");
   const keyed = eventsOf(history, "produced").filter(({ key, outcome }) => key !== undefined && outcome !== "failed");
   return (job, recordId) => {
@@ -39,7 +38,7 @@ function mayBeRemoved(history: History): (job: Job, recordId: string) => boolean
     const isDeleted = deletions.some((one) =>
       partitionName(one) === partitionName(job) && (one.detail === "-1" || job.offset < Number(one.detail))
     );
-    return retained.has(job.topic) || isReplaced || isDeleted;
+    return isReplaced || isDeleted;
   };
 }
 

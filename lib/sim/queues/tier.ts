@@ -21,7 +21,7 @@ export const queuesTier: Tier = {
     const own = queues.plan(draws);
     const usesWallClock = own.knobs["delayMs"]! + own.knobs["backoffMs"]! > 0;
     // With drifting clocks, a former leader may rely on an expired lease, and deliver a record that its successor has finished.
-    const faults = base.faults.filter(({ kind }) => kind !== "drift" && !(usesWallClock && kind === "wallJump"));
+    const faults = base.faults.filter(({ kind }) => kind !== "drift" && !(usesWallClock && (kind === "wallJump" || kind === "wrongClock")));
     const hasMoves = draws.chance(0.4) && !faults.some(({ kind }) => LOSSES.has(kind));
     const workloads = [
       ...base.workloads.filter(({ kind }) => kind === SOURCES[source] || kind === elections.kind),

@@ -153,6 +153,7 @@ function happen(run: StorageRun, fault: Fault): void {
     case "throttle":
     case "slowLink":
     case "leaderCut":
+    case "wrongClock":
     case "newDisk":
     case "damage":
     case "join":

@@ -3,6 +3,7 @@ import { KafkaError, openProducer, type ProducerApi, type ProducerOptions } from
 import { COMPRESSION_TYPES, type CompressionType } from "../../protocol/mod.ts";
 import type { Produced, RequestOutcome } from "../history.ts";
 import type { Draws } from "../random.ts";
+import { FIRST_WALL_MS } from "../machine.ts";
 import { Violation } from "../world.ts";
 import { type Client, NO_RESTARTS } from "./client.ts";
 import { atLeastOne, clientOptions, knob, type Knobs, paceMs } from "./knobs.ts";
@@ -148,6 +149,7 @@ export class RecordingProducer {
       idempotent: this.#isIdempotent,
       singleInFlight: this.#isSingleInFlight,
       ...keyed,
+      ...context.plan.knobs["retentionMs"]! > 0 && { stampedAt: this.#client.io.clock.wall() - FIRST_WALL_MS },
     } as const;
     const complete = this.#client.invoke((invocation) => ({ ...invocation, ...event, outcome: "unknown", offset: -1 }));
     const value = valueOf(recordId, draws.skewed(1, 2 * knob(context, "valueBytes")));

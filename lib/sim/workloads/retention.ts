@@ -75,11 +75,12 @@ export const retention: Workload = {
 export function configsFor(context: WorkloadContext): Readonly<Record<string, string>> {
   const given = [["retention.bytes", "retentionBytes"], ["retention.ms", "retentionMs"], ["segment.ms", "segmentMs"]] as const;
   const limits = given.filter(([, name]) => knob(context, name) > 0).map(([setting, name]) => [setting, String(knob(context, name))]);
-  const { compactedKeys = 0, deleteRetentionMs } = context.plan.knobs;
+  const { compactedKeys = 0, deleteRetentionMs, usesAppendTime = 0 } = context.plan.knobs;
   return {
     ...Object.fromEntries(limits),
     "file.delete.delay.ms": String(knob(context, "fileDeleteDelayMs")),
     ...(compactedKeys > 0 && { "cleanup.policy": "compact,delete", "min.cleanable.dirty.ratio": "0.1" }),
+    ...(usesAppendTime > 0 && { "message.timestamp.type": "LogAppendTime" }),
     ...(deleteRetentionMs !== undefined && { "delete.retention.ms": String(deleteRetentionMs) }),
   };
 }

@@ -163,6 +163,7 @@ export function deleteObsoleteOffsets(context: StepContext, topics: ReadonlyMap<
 /** Deletes expired offsets, and groups that have neither members nor offsets (KIP-211). */
 export function cleanUp(context: StepContext): void {
   const { groups, consumerGroups, offsets } = context.state;
+  const nowMs = context.now.expiry ?? context.now.wall;
   cleanUpShareGroups(context);
   for (const group of [...groups.values(), ...consumerGroups.values()]) {
     if (group.state === "Dead") continue;
@@ -173,8 +174,8 @@ export function cleanUp(context: StepContext): void {
         const base = retentionStart(group, topic, committed.commitTimestampMs);
         const isExpired = base !== null &&
           (committed.expireTimestampMs === -1
-            ? context.now.wall - base >= context.state.settings.offsetsRetentionMs
-            : context.now.wall >= committed.expireTimestampMs);
+            ? nowMs - base >= context.state.settings.offsetsRetentionMs
+            : nowMs >= committed.expireTimestampMs);
         // Do not delete an offset while a newer commit is pending: the tombstone would also delete the new offset.
         if (isExpired && !isChanging) tombstones.push(offsetTombstone(group.groupId, topic, partition));
         else kept++;

@@ -55,6 +55,8 @@ export interface GroupSettings {
 export interface Now {
   readonly mono: number;
   readonly wall: number;
+  /** The wall time by which stored state expires, if it differs from `wall` (decision 92). */
+  readonly expiry?: number;
 }
 
 export interface JoinCommand {

@@ -244,7 +244,7 @@ export class TransactionsMachine {
 
   /** Deletes transactional ids that have not been used for a long time. */
   #cleanUp(context: StepContext): void {
-    const oldestMs = context.now.wall - this.#settings.transactionalIdExpirationMs;
+    const oldestMs = (context.now.expiry ?? context.now.wall) - this.#settings.transactionalIdExpirationMs;
     for (const transaction of this.#transactions.values()) {
       const { transactionalId, stored, isDeleting } = transaction;
       if (isDeleting || stored.state === "Ongoing" || isEnding(stored) || stored.updatedMs > oldestMs) continue;

@@ -74,7 +74,7 @@ export async function compact(io: Io, settings: StorageSettings, plan: Compactio
   await log.flush();
   try {
     const { latest, coveredTo } = await latestOffsets(settings, decoder, log, segments, endOffset);
-    const kept = new CompactionFilter(decoder, log, latest, coveredTo, nowMs);
+    const kept = new CompactionFilter(decoder, log, latest, coveredTo, nowMs, io.clock.wall());
     const groups = groupsOf(log, segments.filter(({ base }) => base < coveredTo));
     for (const group of groups) {
       // Advance `cleanedTo` only when the last group of segments is rewritten. Otherwise a tombstone could be removed before the older

@@ -50,6 +50,8 @@ export class CompactionFilter {
   readonly #coveredTo: number;
   readonly #latestBatches: ReadonlyMap<number, LatestBatch>;
   readonly #nowMs: number;
+  /** The delete horizon for batches that get one now. */
+  readonly #horizonMs: number;
   readonly #startOffset: number;
   readonly #highWatermark: number;
   #aborted = new AbortedBatches([]);
@@ -59,14 +61,23 @@ export class CompactionFilter {
   /**
    * @param latest for each key, the offset of its latest record. Records of aborted transactions do not count.
    * @param coveredTo end of the offsets that `latest` covers. Later batches stay unchanged.
+   * @param nowMs the time for expiry. In a cluster, it may be earlier than `wallMs`, the time for timestamps.
    */
-  constructor(decoder: CompactionDecoder, log: StoredLog, latest: ReadonlyMap<string, number>, coveredTo: number, nowMs: number) {
+  constructor(
+    decoder: CompactionDecoder,
+    log: StoredLog,
+    latest: ReadonlyMap<string, number>,
+    coveredTo: number,
+    nowMs: number,
+    wallMs: number,
+  ) {
     this.#decoder = decoder;
     this.#log = log;
     this.#latest = latest;
     this.#coveredTo = coveredTo;
     this.#latestBatches = log.producerStates.latestBatches();
     this.#nowMs = nowMs;
+    this.#horizonMs = wallMs + log.settings.deleteRetentionMs;
     this.#startOffset = log.logStartOffset;
     this.#highWatermark = log.highWatermark;
   }
@@ -116,10 +127,6 @@ export class CompactionFilter {
   /** Returns whether the tombstones or the marker of a batch with a delete horizon can be removed. */
   #isExpired(header: BatchHeader): boolean {
     return this.#nowMs >= header.baseTimestamp && header.baseOffset < this.#log.purgeOffset && !this.#log.settings.keepsTombstones;
-  }
-
-  get #horizonMs(): number {
-    return this.#nowMs + this.#log.settings.deleteRetentionMs;
   }
 
   /**

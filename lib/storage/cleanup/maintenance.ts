@@ -1,8 +1,8 @@
 /**
  * Periodically deletes old segments (retention by age and size), compacts logs and forgets inactive producers. Retention deletes whole
- * segments, oldest first, and only records below the high watermark.
+ * segments, oldest first, and only records below the high watermark. Followers leave retention to their leader (decision 92).
  */
-import { type Io, type Timer } from "../../io/mod.ts";
+import { expiryTime, type Io, type Timer } from "../../io/mod.ts";
 import { compact, planCompaction } from "./compaction.ts";
 import { CorruptLog } from "../errors.ts";
 import type { StoredLog } from "../log/partition_log.ts";
@@ -46,19 +46,23 @@ export class Maintenance {
   /** The space that the disk lacked at its latest check, until an eviction has used the value. */
   #missingBytes = 0;
   #stopped = false;
-  #wallMs: number;
-  #monoMs: number;
+  /** The time for expiry minus the monotonic time, at the previous run. Null until the cluster has agreed on a time. */
+  #clockOffsetMs: number | null;
+  /** Monotonic time after the recovery of the logs. Null once their times of the last write have been corrected. */
+  #recoveredAt: number | null = null;
   #carefulRuns = 0;
   /** Monotonic time before which no compaction starts. */
   #compactsFromMs = -Infinity;
 
   constructor(dependencies: MaintenanceDependencies) {
     this.#dependencies = dependencies;
-    this.#wallMs = dependencies.io.clock.wall();
-    this.#monoMs = dependencies.io.clock.mono();
+    const { clock } = dependencies.io;
+    this.#clockOffsetMs = clock.agreed === undefined ? clock.wall() - clock.mono() : null;
   }
 
   start(): void {
+    const { clock } = this.#dependencies.io;
+    if (clock.agreed !== undefined) this.#recoveredAt = clock.mono();
     this.#scheduleRetention();
     const pause = this.#dependencies.settings.compactionPause;
     if (pause === null || this.#stopped) return;
@@ -170,7 +174,7 @@ export class Maintenance {
   }
 
   async #retainEach(): Promise<void> {
-    const nowMs = this.#dependencies.io.clock.wall();
+    const nowMs = expiryTime(this.#dependencies.io.clock);
     this.#checkClock(nowMs);
     const careful = this.#carefulRuns > 0;
     for (const log of [...this.#dependencies.logs()]) {
@@ -189,7 +193,7 @@ export class Maintenance {
     if (this.#stopped) return;
     const { io, settings, logs, checkpoint } = this.#dependencies;
     if (io.clock.mono() < this.#compactsFromMs) return;
-    const nowMs = io.clock.wall();
+    const nowMs = expiryTime(io.clock);
     const plans = [...logs()].flatMap((log) => planCompaction(log, nowMs) ?? []);
     if (plans.length === 0) return;
     // Write a checkpoint before compaction replaces any segments. Recovery then replays only later WAL entries, so it cannot apply older
@@ -203,30 +207,53 @@ export class Maintenance {
   }
 
   async #retain(log: StoredLog, nowMs: number, careful: boolean): Promise<void> {
-    const start = retentionStart(log, nowMs, careful ? 1 : Infinity);
+    const { replication, segments, logStartOffset } = log;
+    const isFollower = replication?.isLeader === false;
+    // The leader's segments begin at other offsets. A file can only be deleted after the log has rolled.
+    if (isFollower && logStartOffset > (segments.at(-1)?.base ?? Infinity)) log.roll();
+    let start = isFollower ? logStartOffset : retentionStart(log, nowMs, careful ? 1 : Infinity);
+    if (replication !== null && start > logStartOffset) {
+      this.#dependencies.io.coveragePoint("storage.retention");
+      // A slow follower must not delay the other logs.
+      void log.unlessClosed(() => unlessOffline(replication.expire(start))).catch(this.#dependencies.failed);
+      start = logStartOffset;
+    }
     if (start <= log.logStartOffset && !log.hasSegmentsBelowStart) return;
     this.#dependencies.io.coveragePoint(start > log.logStartOffset ? "storage.retention" : "storage.rolled_below_start");
     await this.#advanceStart(log, start);
   }
 
-  async #advanceStart(log: StoredLog, start: number): Promise<void> {
-    try {
-      await log.advanceLogStart(start, this.#dependencies.io.deadlines.in("retention", 30_000));
-    } catch (error) {
-      // The log may have gone offline while the change was queued. This has been reported, and does not concern the other logs.
-      if (!(error instanceof CorruptLog)) throw error;
-    }
+  #advanceStart(log: StoredLog, start: number): Promise<void> {
+    return unlessOffline(log.advanceLogStart(start, this.#dependencies.io.deadlines.in("retention", 30_000)));
   }
 
   #checkClock(nowMs: number): void {
-    const monoMs = this.#dependencies.io.clock.mono();
-    const jumpMs = nowMs - this.#wallMs - (monoMs - this.#monoMs);
-    this.#wallMs = nowMs;
-    this.#monoMs = monoMs;
+    const { io, settings, logs } = this.#dependencies;
+    if (nowMs === 0) {
+      return settings.log("warn", "Nothing expires by its age until this node reaches a majority of the nodes, and knows their time", {});
+    }
+    const offsetMs = nowMs - io.clock.mono();
+    const jumpMs = offsetMs - (this.#clockOffsetMs ?? offsetMs);
+    this.#clockOffsetMs = offsetMs;
+    if (this.#recoveredAt !== null) {
+      // Records without timestamps age from the recovery, which knew only the clock of this node.
+      const recoveredMs = Math.floor(offsetMs + this.#recoveredAt);
+      for (const { segments } of logs()) for (const segment of segments) segment.lastWriteMs = Math.max(segment.lastWriteMs, recoveredMs);
+      this.#recoveredAt = null;
+    }
     if (Math.abs(jumpMs) <= JUMP_MS) return;
     this.#carefulRuns = CAREFUL_RUNS;
-    this.#dependencies.settings.log("warn", "The wall clock jumped: for a while, each retention run deletes at most one segment per log", {
+    settings.log("warn", "The wall clock jumped: for a while, each retention run deletes at most one segment per log", {
       jumpMs: Math.round(jumpMs),
     });
+  }
+}
+
+/** A log may go offline while a change is queued. This has been reported, and does not concern the other logs. */
+async function unlessOffline(change: Promise<void>): Promise<void> {
+  try {
+    await change;
+  } catch (error) {
+    if (!(error instanceof CorruptLog)) throw error;
   }
 }

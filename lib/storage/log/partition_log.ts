@@ -103,6 +103,7 @@ export class StoredLog implements PartitionLog, Participant {
   recoveredTo = -1;
   compactingTo = 0;
   readonly tier = { startOffset: 0, uploadedEnd: 0 };
+  replication: PartitionLog["replication"] = null;
   groupCommit: GroupCommit | null = null;
   groupCommitSlot = 0;
   readonly #dependencies: LogDependencies;

@@ -13,6 +13,21 @@ export const PLANTED: readonly PlantedBug[] = [
     seedsMax: 50,
   },
   {
+    name: "a leader applies retention by its own clock",
+    tier,
+    file: "lib/peers/cluster_clock.ts",
+    line: "times[(times.length - 1) >> 1]!",
+    wrong: "this.own.wall()",
+    seedsMax: 300,
+  },
+  {
+    name: "a leader stamps records with its own clock",
+    tier,
+    file: "lib/peers/cluster_clock.ts",
+    line: "? ownMs : Math.floor(medianMs)",
+    wrong: "? ownMs : ownMs",
+  },
+  {
     name: "a follower confirms records before they are on its disk",
     tier,
     file: "lib/replication/follower/receiver.ts",

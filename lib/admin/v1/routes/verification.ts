@@ -68,7 +68,7 @@ export function verificationRoutes(api: Api, { services, verifyPart }: AdminCont
     const partDeadline = () => io.deadlines.in("verify", (deadline.at - io.clock.mono()) / 3);
     let isFirst = true;
     for (const { topic, position: first } of partitionsFrom(topics, query.cursor === undefined ? null : positionOf(query.cursor))) {
-      const id = { topicId: topic.topicId, ...topic.partitions[first.partition]! };
+      const id = { topicId: topic.topicId, ...topic.partitions[first.partition]!, isTiered: topic.tiers !== undefined };
       for (let position: Position | null = first; position !== null; isFirst = false) {
         if (!isFirst && (io.clock.mono() >= stopAt || body.findings.length >= FINDINGS_MAX)) {
           return { status: 200, body: { ...body, nextCursor: cursorOf(position) } };

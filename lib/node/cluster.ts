@@ -20,7 +20,7 @@ import { Roster, type Seat } from "./roster.ts";
 import { StartWait } from "./start_wait.ts";
 import { type NodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import { copyRates, type InSyncController, ReplicaReceiver, Replicator, type SenderSettings } from "../replication/mod.ts";
-import { worksWithout } from "../state/mod.ts";
+import { VERSION_LEVELS, versionLevel, worksWithout } from "../state/mod.ts";
 import type { NodeStorage, Storage } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 
@@ -153,6 +153,9 @@ function inSyncController(io: Io, controller: () => NodeController): InSyncContr
   return {
     get readLeaseMs() {
       return controller().readLease.maxMs;
+    },
+    get acceptsResignations() {
+      return versionLevel(controller().image) >= VERSION_LEVELS.faultModel;
     },
     change: (changes) => controller().changeInSync(changes, io.deadlines.in("change in-sync replicas", IN_SYNC_MS)),
     isActive: (id) => controller().image.brokers.get(id)?.fenced === false,

@@ -119,6 +119,7 @@ export class FramedSocket implements SocketHandler {
 
   /** Closes the connection after `ms` milliseconds, unless `watch` is called first. */
   closeAfter(ms: number, why: string): void {
+    this.#timer?.cancel();
     this.#timer = this.#io.timers.after(ms, () => this.close(why));
   }
 

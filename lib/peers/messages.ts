@@ -189,6 +189,8 @@ export const Ping = api(
     fields: {
       /** Whether the receiver responds only after its disk has completed a sync. Older versions respond at once. */
       probesDisk: tagged(0, 1, bool, false),
+      /** Makes the request large. The receiver ignores it. */
+      padding: tagged(1, 1, string, ""),
     },
   }),
   message({

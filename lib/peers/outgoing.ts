@@ -43,6 +43,8 @@ export interface PeerContext {
 }
 
 export interface OutgoingOwner {
+  /** Whether a connection that has gone silent opens again only after a large ping. A handshake passes a link that loses large packets. */
+  readonly needsLargePackets?: boolean;
   /** Called when the handshake is complete. */
   onOpen?(): void;
   /** Called when the connection accepts more data after `isWritable` was false. */
@@ -63,6 +65,9 @@ export interface OutgoingOwner {
 /** Maximum size of the response to the handshake. */
 const HELLO_BYTES_MAX = 16 * 1024;
 const MOVED = "the address of the node has changed";
+/** More than one packet holds, even a jumbo frame. */
+const PADDING = " ".repeat(9_000);
+const LARGE_PACKETS_LOST = "small packets arrive, but large ones do not. Check the MTU of the network";
 const NOTHING = (): void => {};
 
 export class OutgoingConnection implements FrameHandler {
@@ -90,6 +95,10 @@ export class OutgoingConnection implements FrameHandler {
   /** Whether a handshake has succeeded at the current address, which proves that the address is right. */
   #hasOpened = false;
   #hasMoved = false;
+  /** Whether the next connection must carry a large ping before it opens. */
+  #needsProbe = false;
+  /** Whether the latest handshake has succeeded, but the large ping after it has had no response. */
+  isProbing = false;
   /** Number of connections that were opened since the start. */
   created = 0;
   /** Number of connections that were closed because of an invalid response. */
@@ -120,6 +129,9 @@ export class OutgoingConnection implements FrameHandler {
   get isCutOff(): boolean {
     const { io, settings } = this.#context;
     return !this.isOpen && (this.#hasGivenUp || io.clock.mono() - this.#downSince >= settings.connectMs);
+  }
+  get losesLargePackets(): boolean {
+    return this.problem === LARGE_PACKETS_LOST;
   }
   get isWritable(): boolean {
     return this.isOpen && this.#socket!.isWritable;
@@ -268,9 +280,18 @@ export class OutgoingConnection implements FrameHandler {
       if (problem === null) {
         identity.accepted(other);
         clock.reported(this.peerId, other.wallMs, sentAt);
-        return this.#opened(framed, commonVersion(own, other));
+        return this.#needsProbe ? this.#probe(framed, commonVersion(own, other)) : this.#opened(framed, commonVersion(own, other));
       }
       this.#refuse(framed, problem);
+    }, NOTHING);
+  }
+
+  #probe(framed: FramedSocket, version: number): void {
+    this.isProbing = true;
+    framed.closeAfter(this.#context.settings.helloMs, LARGE_PACKETS_LOST);
+    this.#request(Ping, version, { padding: PADDING }, () => {
+      this.isProbing = this.#needsProbe = false;
+      this.#opened(framed, version);
     }, NOTHING);
   }
 
@@ -325,6 +346,7 @@ export class OutgoingConnection implements FrameHandler {
     this.#pending = new Map();
     this.#sentBefore += this.#socket?.sentBytes ?? 0;
     if (this.#socket?.hasInvalidData === true) this.invalid++;
+    if (this.#socket?.wasSilent) this.#needsProbe = this.#owner.needsLargePackets === true;
     this.#socket = null;
     if (wasOpen) {
       this.#downSince = this.#context.io.clock.mono();
@@ -348,6 +370,7 @@ export class OutgoingConnection implements FrameHandler {
     if (this.#isStopped) return;
     const { io, log, settings: { backoffMinMs, backoffMaxMs, logAfterMs } } = this.#context;
     this.problem = why;
+    this.isProbing = this.losesLargePackets;
     if (io.clock.mono() - this.#downSince >= logAfterMs && !log.isStarting) this.#log("warn", "Cannot connect to another node", why);
     const backoffMs = Math.min(backoffMaxMs, backoffMinMs * 2 ** this.#attempts++);
     this.#retry = io.timers.after(backoffMs * (0.5 + this.#random.float() / 2), () => this.connect());

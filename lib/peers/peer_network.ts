@@ -159,6 +159,16 @@ export class PeerNetwork {
     return this.#connections.some((connection) => connection.peerId === node && connection.isCutOff);
   }
 
+  /** Returns whether a large ping to a node is unanswered, although the handshake before it has passed. */
+  isProbing(node: NodeId): boolean {
+    return this.#connections.some((connection) => connection.peerId === node && connection.isProbing);
+  }
+
+  /** Returns the nodes that get small packets from this node, but no large ones. */
+  withoutLargePackets(): readonly NodeId[] {
+    return this.#connections.filter(({ losesLargePackets }) => losesLargePackets).map(({ peerId }) => peerId);
+  }
+
   /** Listens for the other nodes and connects to them. Returns the address. @throws {IoFailed} if the address cannot be used. */
   async start(listen: Address): Promise<Address> {
     const address = await this.#listener.listen(listen, this.context.io.deadlines.in("peer.listen", LISTEN_MS));

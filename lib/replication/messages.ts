@@ -70,6 +70,8 @@ export const Replicate = api(
         /** Whether the log is tiered and the follower's disk is full, so that the follower takes only a few more records. */
         isFull: tagged(1, 9, bool, false),
       }),
+      /** Whether the follower cannot send large packets to the leader. It must then not take over as the preferred leader. */
+      cannotLead: tagged(0, 10, bool, false),
     },
   }),
 );

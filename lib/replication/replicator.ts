@@ -7,6 +7,7 @@ import { Departure } from "./leader/departure.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
 import { defaultSenderSettings, FollowerSender, type SenderEvents, type SenderSettings } from "./leader/sender.ts";
 import { FollowerProgress } from "./leader/follower_progress.ts";
+import { Resignations } from "./leader/resignations.ts";
 import { SlowFollowerCheck } from "./leader/slow_follower_check.ts";
 import { InSyncChanges, type InSyncController } from "./leader/in_sync_changes.ts";
 import { OutdatedMetadata } from "./outdated_metadata.ts";
@@ -26,6 +27,7 @@ export class Replicator implements ReplicationListener {
   /** Treats replicas that are not in the list of nodes as unreachable, so that they leave the in-sync replicas. */
   readonly #unlisted: SlowFollowerCheck;
   readonly #inSync: InSyncChanges;
+  readonly #resignations: Resignations;
   readonly #lags = new FollowerLags();
   readonly #outdated: OutdatedMetadata;
   /** Called with true when this node's metadata has fallen behind that of other nodes, and with false when it has caught up. */
@@ -46,7 +48,11 @@ export class Replicator implements ReplicationListener {
         return fixed.unreachableMs + 2 * roundTrips.longestMs;
       },
     };
-    this.#inSync = new InSyncChanges(io, inSync, (partition, follower) => this.#isTooSlow(partition, follower));
+    const needsSmallRequests = () => network.others.some((id) => network.isProbing(id));
+    this.#inSync = new InSyncChanges(io, inSync, (partition, follower) => this.#isTooSlow(partition, follower), needsSmallRequests);
+    const isCutOff = (id: NodeId) =>
+      inSync.acceptsResignations === true && inSync.isActive(id) && this.#senders.get(id)?.isUnreachable === true;
+    this.#resignations = new Resignations(io.timers, isCutOff);
     this.departure = new Departure(io.deadlines, this.#led, (follower) => this.#senders.get(follower)?.isUnreachable ?? true);
     const events: SenderEvents = {
       progressed: (partition, follower, { durableEnd, logStart, next }) => {
@@ -65,6 +71,7 @@ export class Replicator implements ReplicationListener {
       },
       tooSlow: (partition) => {
         this.#inSync.check(partition);
+        this.#resignations.check(partition);
         this.departure.check(partition);
       },
     };
@@ -101,6 +108,7 @@ export class Replicator implements ReplicationListener {
     } else this.#unlisted.forget(partition);
     partition.setDeparting(partition.isLeader && this.departure.isActive);
     this.#inSync.check(partition);
+    this.#resignations.check(partition);
     this.departure.check(partition);
     this.#outdated.updated(partition);
   }
@@ -109,13 +117,17 @@ export class Replicator implements ReplicationListener {
   electPreferred(partitions: readonly TopicIdPartition[]): void {
     const byTopic = Map.groupBy(partitions, ({ topicId }) => topicId);
     for (const led of [...this.#led]) {
+      if (this.#senders.get(led.image.replicas[0]!)?.cannotLead) continue;
       if (byTopic.get(led.topicId)?.some(({ partition }) => partition === led.partition)) this.#inSync.electPreferred(led);
     }
   }
 
   /** Call this when brokers were fenced or unfenced. Followers on unfenced brokers can then join the in-sync replicas again. */
   brokersChanged(partitions: Iterable<LocalPartition>): void {
-    for (const partition of partitions) this.#inSync.check(partition);
+    for (const partition of partitions) {
+      this.#inSync.check(partition);
+      this.#resignations.check(partition);
+    }
   }
 
   /**

@@ -133,6 +133,8 @@ export type NetFault =
   | NodeFault & { readonly kind: "reset" }
   /** The network blocks all traffic from machine `from` to machine `to`. The opposite direction is not affected. */
   | Timed & Lasting & { readonly kind: "cut"; readonly from: string; readonly to: string }
+  /** Large packets from machine `from` to machine `to` vanish, as with a wrong MTU. Each blocks its connection. */
+  | Timed & Lasting & { readonly kind: "dropLarge"; readonly from: string; readonly to: string }
   /** All connections between the two machines break, but one or both ends still consider them open. */
   | Timed & { readonly kind: "halfOpen"; readonly from: string; readonly to: string }
   | Timed & Lasting & { readonly kind: "throttle"; readonly from: string; readonly to: string; readonly bytesPerMs: number }

@@ -129,6 +129,7 @@ const FAULTS: { readonly [Kind in Fault["kind"]]: readonly FieldsOf<Fault, Kind>
   reset: ["node"],
   cut: ["from", "to", "forMs"],
   leaderCut: ["messages", "forMs"],
+  dropLarge: ["from", "to", "forMs"],
   halfOpen: ["from", "to"],
   throttle: ["from", "to", "forMs", "bytesPerMs"],
   slowLink: ["from", "to", "forMs", "delayMs"],

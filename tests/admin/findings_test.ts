@@ -132,6 +132,21 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ]],
   ["a majority without a leader", second(unready("no_metadata_leader")), ["error no-controller 2"]],
   ["a broken link", cluster(node(1), node(2, {}, cutFrom(3)), node(3, {}, cutFrom(2))), ["warning nodes-disconnected 2,3"]],
+  [
+    "a leader that loses large packets",
+    cluster(node(1, newer({ underMinInSync: MANY }), { withoutLargePackets: [2, 3] }), node(2), node(3)),
+    [
+      "error partitions-under-min-isr 1",
+      "warning large-packets-lost 1",
+    ],
+  ],
+  [
+    "a follower that gets no large packets",
+    cluster(node(1, {}, { withoutLargePackets: [3] }), node(2, {}, { withoutLargePackets: [3] }), node(3)),
+    [
+      "warning large-packets-lost 3",
+    ],
+  ],
   ["a link that is broken in one direction", cluster(node(1), node(2), node(3, {}, cutFrom(2))), ["warning nodes-disconnected 3,2"]],
   ["a single node that starts", cluster(node(1, null, { waitsFor: "it is recovering its data" })), ["error node-starting 1"]],
   ["one of three that starts", cluster(node(1), node(2), node(3, null, { waitsFor: "a leader" })), ["warning node-starting 3"]],

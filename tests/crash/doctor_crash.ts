@@ -1,12 +1,13 @@
 /** `barnabas doctor` with the executable, three real nodes and librdkafka. The tests share one cluster, and each starts where the last has ended. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import type { Finding } from "../../lib/admin/diagnosis/mod.ts";
+import { Producer } from "../../lib/connect.ts";
 import { executable } from "../compat/support/broker.ts";
 import { run } from "../compat/support/process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 import { type Client, librdkafkaProducer } from "./cluster/clients.ts";
-import { createTopic, eventually } from "./cluster/metadata.ts";
+import { allInSync, createTopic, eventually } from "./cluster/metadata.ts";
 import { BarnabasCluster, NODES } from "./cluster/nodes.ts";
 
 setDefaultTimeout(120_000);
@@ -66,6 +67,16 @@ test("a broken link between two nodes is reported by the third", async () => {
   cluster.cut(2, 3);
   cluster.cut(3, 2);
   await finds(1, "nodes-disconnected 2,3");
+  cluster.heal();
+});
+
+test("a leader that loses large packets hands over, and is reported", async () => {
+  await createTopic(cluster, "large", [[1, 2, 3]]);
+  await allInSync(cluster, ["large"]);
+  for (const to of [2, 3]) cluster.dropLarge(1, to);
+  await using writer = await Producer.connect({ bootstrapServers: cluster.bootstrap });
+  await writer.send({ topic: "large", value: crypto.getRandomValues(new Uint8Array(20_000)) });
+  await finds(2, "large-packets-lost 1");
   cluster.heal();
 });
 

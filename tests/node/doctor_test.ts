@@ -10,6 +10,7 @@ import { type ClusterOptions, DIRECTORY, TestCluster } from "../support/cluster.
 import { freePort } from "../support/free_ports.ts";
 import { loseTransactions } from "../support/lose_transactions.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
+import { untilTrue } from "./damaged_files.ts";
 
 setDefaultTimeout(60_000);
 
@@ -263,6 +264,7 @@ test("doctor reports long and hanging transactions, and its commands abort them"
     };
   };
   for (const id of cluster.ids) cluster.setClockAhead(id, -400_000);
+  await untilTrue(cluster, () => cluster.ids.every((id) => cluster.node(id).services.io.clock.wall() < Date.now() - 390_000));
   const commitSlow = await begin("slow");
   for (const id of cluster.ids) cluster.setClockAhead(id, 0);
   const long = await doctor(cluster);

@@ -1,7 +1,7 @@
 /** A node that is away for longer than `delete.retention.ms` or loses its disk, while the others compact their logs. */
 import { expect, spyOn, test } from "bun:test";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
-import { unpooled } from "../../lib/io/mod.ts";
+import { expiryTime, unpooled } from "../../lib/io/mod.ts";
 import { batchSize, nodeId } from "../../lib/protocol/mod.ts";
 import { LocalPartition, type ReplicaSet } from "../../lib/replication/mod.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
@@ -24,7 +24,12 @@ async function compact(cluster: TestCluster, ids: readonly number[]): Promise<vo
   for (let round = 0; round < 4; round++) {
     // The old timestamp closes the segment at the next compaction.
     await producer.send({ topic: "users", key: "filler", value: "x", timestamp: 1 });
-    for (const id of ids) await (cluster.node(id).services.storage as NodeStorage).maintain();
+    for (const id of ids) {
+      const { io: { clock, timers }, storage } = cluster.node(id).services;
+      // The time for expiry is behind by the delay of the latest pings.
+      for (const nowMs = clock.wall(); expiryTime(clock) < nowMs;) await new Promise<void>((resolve) => timers.after(1, resolve));
+      await (storage as NodeStorage).maintain();
+    }
   }
 }
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { Admin, Producer } from "../../lib/connect.ts";
 import type { LocalPartition } from "../../lib/replication/mod.ts";
-import type { NodeStorage } from "../../lib/storage/mod.ts";
+import { DiskFull, type NodeStorage } from "../../lib/storage/mod.ts";
 import { runWith } from "../cli/fake.ts";
 import type { TestCluster } from "../support/cluster.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
@@ -79,4 +79,15 @@ test("cluster verify names a replica with another log start, but not one that fo
     return before;
   };
   expect(await verifyFindings()).toEqual([]);
+});
+
+test("a follower with a full disk follows the log start, although it refuses new records", async () => {
+  await using cluster = await startWithRecords(VALUES, { settings: { "min.insync.replicas": "1" } });
+  logOn(cluster, 3).appendCopy = () => {
+    throw new DiskFull("The disk is full");
+  };
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  await producer.send({ topic: "orders", value: "d" });
+  await cluster.node(1).services.partitions.byName("orders", 0)!.advanceLogStart(2, LATER);
+  await untilTrue(cluster, () => logOn(cluster, 3).logStartOffset === 2);
 });

@@ -12,6 +12,7 @@ import { type ClusterFacts, type NodeFacts, RESTORING } from "./facts.ts";
 export interface OtherNodes {
   readonly commands: { readonly facts: FactExchange };
   readonly raft: { problemOf(node: number): string | null };
+  readonly network: { withoutLargePackets(): readonly number[] };
   /** Returns why the node is still starting. */
   waitsFor(): string;
 }
@@ -65,7 +66,9 @@ export class FactCollector {
       const cause = this.#others!.raft.problemOf(node);
       return cause === null ? [] : [{ node, cause }];
     });
-    return { wallMs: this.io.clock.wall(), unreachable: unreachable ?? [], waitsFor: broker === null ? this.waitsFor() : null, broker };
+    const withoutLargePackets = this.#others?.network.withoutLargePackets() ?? [];
+    const waitsFor = broker === null ? this.waitsFor() : null;
+    return { wallMs: this.io.clock.wall(), unreachable: unreachable ?? [], withoutLargePackets, waitsFor, broker };
   }
 
   async #ask(id: number): Promise<ClusterFacts["nodes"][number]> {

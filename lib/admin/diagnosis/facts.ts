@@ -52,6 +52,8 @@ export interface NodeFacts {
   readonly wallMs: number;
   /** Nodes with which this node cannot exchange Raft messages. */
   readonly unreachable: readonly { readonly node: number; readonly cause: string }[];
+  /** Nodes that get small packets from this node, but no large ones. Older versions leave it out. */
+  readonly withoutLargePackets?: readonly number[];
   /** The reason why the node is still starting. Null after the start. */
   readonly waitsFor: string | null;
   /** Null during the start. */

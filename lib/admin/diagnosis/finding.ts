@@ -7,6 +7,7 @@ export const FINDING_IDS = [
   "no-majority",
   "node-unreachable",
   "nodes-disconnected",
+  "large-packets-lost",
   "node-starting",
   "node-stopping",
   "versions-differ",

@@ -38,7 +38,7 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
   const metadata = brokers.map(({ metadata }) => metadata).sort((a, b) => b.index - a.index)[0] ?? null;
   const cluster = { ...facts, answered, brokers, metadata };
   return ordered([
-    ...[missingNodes, startingNodes, connections, controller, clocks, partitions, internalTopics, transactions]
+    ...[missingNodes, startingNodes, connections, largePackets, controller, clocks, partitions, internalTopics, transactions]
       .flatMap((rule) => [...rule(cluster)]),
     ...[retention, singleReplicas, throttles, protections, faults, bucketFindings].flatMap((rule) => [...rule(cluster)]),
     ...[availability, diskState, diskLimits, damage, certificates, queueFindings].flatMap((rule) =>
@@ -71,6 +71,10 @@ function lacksMajority({ nodes, metadata }: Cluster): boolean {
 }
 
 const CHECK_NETWORK = fix("Check the network and the firewalls between the nodes, and the addresses in --voters or --peer-advertise");
+const CHECK_MTU = fix(
+  "Test large packets between the machines, and correct the MTU of their interfaces and tunnels",
+  "ping -M do -s 1472 HOST",
+);
 const RESCUE = fix(
   "Only if most nodes have lost their data for good: stop all nodes, and let the one with the newest data continue alone. The command shows what may be lost",
   "barnabas cluster rescue --data DIRECTORY",
@@ -80,7 +84,7 @@ const REPORT = fix("If the problem stays, collect the logs and metrics of the no
 // ── nodes ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function* missingNodes(cluster: Cluster): Iterable<Finding> {
-  const { nodeId, nodes, answered } = cluster;
+  const { nodeId, nodes } = cluster;
   const silent = nodes.filter((node) => node.kind === "silent");
   if (lacksMajority(cluster)) {
     const ids = silent.map(({ id }) => id);
@@ -102,15 +106,13 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
     return;
   }
   for (const { id, cause } of silent) {
-    const connected = answered.filter((node) => node.id !== nodeId && node.facts.unreachable.every(({ node }) => node !== id));
-    const isRunning = connected.length > 0 && cluster.metadata?.fenced.includes(id) === false;
     yield {
       id: "node-unreachable",
       severity: "warning",
       nodes: [id],
       problem: `Node ${nodeId} gets no answer from node ${id} at ${cause}`,
       impact: "The cluster works only while a majority of its nodes run and reach each other",
-      fixes: isRunning ? [CHECK_NETWORK] : [
+      fixes: runsUnheard(cluster, id) ? [CHECK_NETWORK, CHECK_MTU] : [
         fix(`Start node ${id} with the same settings and data directory. If it exits, the last line of its log names the reason`),
         fix(
           "If its data is lost, start it with the same --node-id, the same --voters or --join, and an empty data directory. It copies everything",
@@ -134,6 +136,37 @@ function* missingNodes(cluster: Cluster): Iterable<Finding> {
       ],
     };
   }
+}
+
+/** Returns whether a node that has not answered is active, and connected to another node. */
+function runsUnheard({ nodeId, answered, metadata }: Cluster, id: number): boolean {
+  const isConnected = answered.some((node) => node.id !== nodeId && node.facts.unreachable.every(({ node }) => node !== id));
+  return isConnected && metadata?.fenced.includes(id) === false;
+}
+
+const linksWithoutLargePackets = ({ answered }: Cluster) =>
+  answered.flatMap(({ id, facts }) => (facts.withoutLargePackets ?? []).map((to) => [id, to] as const));
+
+/** Returns the node that all links with a loss of large packets have in common. Without such a node, returns all their ends. */
+function losersOfLargePackets(cluster: Cluster): readonly number[] {
+  const links = linksWithoutLargePackets(cluster);
+  const ends = [...new Set(links.flat())];
+  const common = ends.filter((id) => links.every((link) => link.includes(id)));
+  return common.length > 0 ? common : ends;
+}
+
+function* largePackets(cluster: Cluster): Iterable<Finding> {
+  const nodes = losersOfLargePackets(cluster);
+  if (nodes.length === 0) return;
+  const links = linksWithoutLargePackets(cluster).map(([from, to]) => `from node ${from} to node ${to}`);
+  yield {
+    id: "large-packets-lost",
+    severity: "warning",
+    nodes,
+    problem: `The network of ${nodesText(nodes)} loses large packets, although small ones arrive: ${links.join(", ")}`,
+    impact: "No records are copied on these links. A leader that reaches no follower hands its partitions over",
+    fixes: [CHECK_MTU],
+  };
 }
 
 function* startingNodes(cluster: Cluster): Iterable<Finding> {
@@ -481,14 +514,18 @@ function* partitions(cluster: Cluster): Iterable<Finding> {
       ],
     };
   }
+  // A leader with a broken network removes its healthy followers.
+  const unheard = cluster.nodes.filter(({ id, kind }) => kind === "silent" && runsUnheard(cluster, id)).map(({ id }) => id);
+  const suspects = [...new Set([...losersOfLargePackets(cluster), ...unheard])];
   if (underMinInSync.count > 0) {
+    const isNetwork = suspects.length > 0 && !underMinInSync.nodes.some((id) => fenced.includes(id));
     yield {
       id: "partitions-under-min-isr",
       severity: "error",
-      nodes: underMinInSync.nodes,
+      nodes: isNetwork ? suspects : underMinInSync.nodes,
       problem: `Fewer replicas than "min.insync.replicas" are in sync in ${sampleText(underMinInSync, "partition")}`,
       impact: "Producers with acks=all get NOT_ENOUGH_REPLICAS, and consumers get no new records",
-      fixes: bringBack(underMinInSync.nodes),
+      fixes: isNetwork ? [fix(`Repair the network of ${nodesText(suspects)}: see the other findings`)] : bringBack(underMinInSync.nodes),
     };
   }
   if (underReplicated.count > 0) {

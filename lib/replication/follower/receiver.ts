@@ -27,6 +27,7 @@ const NO_LOG: LogEnd = { epoch: -1, endOffset: -1, isDamaged: false };
 export class ReplicaReceiver implements PurposeHandler {
   readonly buffers: BufferPool;
   readonly #io: Io;
+  readonly #network: PeerNetwork;
   #replicas: ServedReplicas | null = null;
   /** Returns whether this node must not join the ISR of a partition, even if it has all records. The leader then tries again later. */
   staysOutOfSync: (partition: LocalPartition) => boolean = () => false;
@@ -35,6 +36,7 @@ export class ReplicaReceiver implements PurposeHandler {
   /** Registers the receiver with `network`. Must be called before `network.start`. */
   constructor(network: PeerNetwork) {
     this.#io = network.context.io;
+    this.#network = network;
     this.buffers = new BufferPool({ idleBytesMax: IDLE_BYTES_MAX }, network.context.io);
     network.handle(PURPOSE, this);
   }
@@ -74,7 +76,7 @@ export class ReplicaReceiver implements PurposeHandler {
       const rows = results.map(({ result, endOffset, epoch }, at) => (
         { result: COPY_RESULTS.indexOf(result), endOffset, epoch, hasConsumers: hasConsumers[at]!, isFull: isFull[at]! }
       ));
-      connection.respond(Replicate, correlationId, { partitions: rows });
+      connection.respond(Replicate, correlationId, { partitions: rows, cannotLead: this.#network.isProbing(connection.nodeId) });
     };
     for (const [at, item] of partitions.entries()) {
       const partition = this.#replicas?.byId(item.topicId, item.partition) ?? null;

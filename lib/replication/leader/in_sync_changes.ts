@@ -15,22 +15,27 @@ export interface InSyncController {
   isActive(broker: NodeId): boolean;
   /** Duration of a read lease: how long the previous leader may still serve consumers after a leader change. */
   readonly readLeaseMs: number;
+  /** Whether the version level allows `InSyncChange.resigns`. */
+  readonly acceptsResignations?: boolean;
 }
 
 /** Returns whether a follower has been behind the leader for too long. */
 export type IsTooSlow = (partition: LocalPartition, follower: NodeId) => boolean;
 
-type Change = Pick<InSyncChange, "isr" | "matched" | "endsMove" | "electsPreferred">;
+type Change = Pick<InSyncChange, "isr" | "matched" | "endsMove" | "electsPreferred" | "resigns">;
 
 const RETRY_MS = 200;
 /** Maximum number of partitions in one ISR change request to the controller. */
 const CHANGES_MAX = 1_000;
+/** The limit while this node loses large packets. The request, its Raft entry and its reply then fit into small ones. */
+const FEW_CHANGES_MAX = 4;
 const log = logOf("replication");
 
 export class InSyncChanges {
   readonly #io: Io;
   readonly #controller: InSyncController;
   readonly #isTooSlow: IsTooSlow;
+  readonly #needsSmallRequests: () => boolean;
   /**
    * Partitions whose ISR may have to change. The new ISR is calculated only when the request to the controller is sent, so that it reflects
    * the latest progress of the followers.
@@ -45,7 +50,8 @@ export class InSyncChanges {
   #isRequesting = false;
   #isScheduled = false;
 
-  constructor(io: Io, controller: InSyncController, isTooSlow: IsTooSlow) {
+  constructor(io: Io, controller: InSyncController, isTooSlow: IsTooSlow, needsSmallRequests = () => false) {
+    this.#needsSmallRequests = needsSmallRequests;
     this.#io = io;
     this.#controller = controller;
     this.#isTooSlow = isTooSlow;
@@ -82,8 +88,9 @@ export class InSyncChanges {
 
   /** Returns the change to request now, or null. Begins the handover if the partition should get another leader. */
   #changeOf(partition: LocalPartition): Change | null {
-    if (!partition.isLeader) return null;
     const { image } = partition;
+    if (partition.hasResigned) return { isr: image.isr, resigns: true };
+    if (!partition.isLeader) return null;
     if (!mayElectPreferred(image)) this.#elections.delete(partition);
     // The controller elects no leader in a request that changes the in-sync replicas.
     const isr = this.#next(partition);
@@ -136,8 +143,9 @@ export class InSyncChanges {
   async #request(): Promise<void> {
     const partitions: LocalPartition[] = [];
     const changes: InSyncChange[] = [];
+    const countMax = this.#needsSmallRequests() ? FEW_CHANGES_MAX : CHANGES_MAX;
     for (const partition of this.#due) {
-      if (changes.length === CHANGES_MAX) break;
+      if (changes.length === countMax) break;
       this.#due.delete(partition);
       if (!partition.isLeader) this.#uncertain.delete(partition);
       const change = this.#changeOf(partition) ?? (this.#uncertain.has(partition) ? { isr: partition.image.isr } : null);

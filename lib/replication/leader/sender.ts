@@ -93,6 +93,8 @@ const log = logOf("replication");
 
 export class FollowerSender {
   readonly id: NodeId;
+  /** The field of the follower's latest response. */
+  cannotLead = false;
   readonly #io: Io;
   readonly #settings: SenderSettings;
   readonly #connection: OutgoingConnection;
@@ -124,6 +126,7 @@ export class FollowerSender {
     this.#settings = settings;
     this.#events = events;
     this.#connection = network.connectTo(id, PURPOSE, {
+      needsLargePackets: true,
       onOpen: () => {
         for (const { throttle } of this.#followed.values()) throttle.restart();
         this.#slowCheck.connected();
@@ -251,7 +254,8 @@ export class FollowerSender {
     this.#connection.request(
       Replicate,
       { partitions: items },
-      ({ partitions }) => {
+      ({ partitions, cannotLead }) => {
+        this.cannotLead = cannotLead;
         this.#inFlightRequests--;
         this.#inFlightBytes -= byteLength;
         for (const [at, { followed, rewinds, logStart, isFromDisk }] of sent.entries()) {

@@ -111,6 +111,7 @@ export class LocalPartition implements Partition {
   #deletingCount = 0;
   /** The log start that retention has chosen, while the followers apply it. Otherwise 0. */
   #expiringTo = 0;
+  #resignedEpoch: number | null = null;
   #isClosed = false;
   /** Time until which this follower expects fetches of consumers. 0 if it does not. */
   #consumersUntil = 0;
@@ -264,9 +265,17 @@ export class LocalPartition implements Partition {
   get isHandoverPlanned(): boolean {
     return this.#state.isHandoverPlanned;
   }
+  /** Whether `resign` was called, and the controller has not begun another leader epoch yet. */
+  get hasResigned(): boolean {
+    return this.#resignedEpoch === this.leaderEpoch && !this.#isClosed;
+  }
+  /** Whether this node has acknowledged records with `acks=1` that are not committed. */
+  get hasUncommittedAcks(): boolean {
+    return this.highWatermark < this.#acknowledgedEnd;
+  }
   /** The followers that may be elected, but may lack records that were acknowledged with `acks=1`. */
   get followersWithoutAcknowledged(): readonly NodeId[] {
-    if (this.highWatermark >= this.#acknowledgedEnd) return [];
+    if (!this.hasUncommittedAcks) return [];
     return this.#state.awaitedFollowers.filter((id) => (this.#state.followerEnd(id) ?? 0) < this.#acknowledgedEnd);
   }
 
@@ -520,7 +529,17 @@ export class LocalPartition implements Partition {
   foundLaterEpoch(leaderEpoch: number): void {
     if (this.#isClosed || leaderEpoch <= this.leaderEpoch) return;
     this.#listener?.foundLaterEpoch(this, leaderEpoch);
-    if (!this.isLeader) return;
+    if (this.isLeader) this.#leadFrom(leaderEpoch);
+  }
+
+  /** Stops leading, and asks the controller for another leader. That leader commits without this node, so consumers must leave first. */
+  resign(): void {
+    invariant(this.isLeader && !this.hasUncommittedAcks, "a leader resigns only if its successor has all acknowledged records");
+    this.#resignedEpoch = this.leaderEpoch;
+    this.#leadFrom(this.leaderEpoch + 1);
+  }
+
+  #leadFrom(leaderEpoch: number): void {
     this.#step({ kind: "laterEpoch", leaderEpoch });
     this.#watchers.notify();
     this.#listener?.updated(this);

@@ -364,7 +364,7 @@ function setClock({ clock }: Machine, draws: Draws, knobs: Plan["knobs"]): void 
   clock.jump(Math.round(draws.between(-1, 1) * (knobs["clients.clockOffMs"] ?? 0)));
 }
 
-const NET_FAULTS: ReadonlySet<string> = new Set<NetFault["kind"]>(["reset", "cut", "halfOpen", "throttle", "slowLink"]);
+const NET_FAULTS: ReadonlySet<string> = new Set<NetFault["kind"]>(["reset", "cut", "dropLarge", "halfOpen", "throttle", "slowLink"]);
 const isOfClient = (fault: Fault): fault is ClientFault => fault.kind === "clientPause" || fault.kind === "clientDrift";
 const isRemoval = (fault: Fault): fault is RemovalFault => fault.kind === "remove" || fault.kind === "keep";
 const isOfVoters = (fault: Fault): fault is VoterFault => fault.kind === "toggleVoter" || fault.kind === "quorumSize";

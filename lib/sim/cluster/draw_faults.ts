@@ -60,6 +60,20 @@ function isolate(draws: Draws, at: number, { nodes }: Situation): readonly Fault
   ]);
 }
 
+/** Returns faults that drop the large packets from one node to the other nodes, and sometimes those in the opposite direction. */
+export function dropLarge(draws: Draws, nodes: number, at: number, forMs: number): readonly Fault[] {
+  const node = nodeName(1 + draws.below(nodes));
+  const isBoth = draws.chance(0.3);
+  return Array.from({ length: nodes }, (_, other) => nodeName(other + 1)).filter((other) => other !== node).flatMap((other) =>
+    [{ from: node, to: other }, ...isBoth ? [{ from: other, to: node }] : []].map((link): Fault => ({
+      kind: "dropLarge",
+      at,
+      ...link,
+      forMs,
+    }))
+  );
+}
+
 /** Returns faults that add `roundTripMs` to the round trips between all nodes. */
 export function slowLinks(nodes: number, at: number, forMs: number, roundTripMs: number): readonly Fault[] {
   const names = Array.from({ length: nodes }, (_, node) => nodeName(node + 1));
@@ -122,6 +136,7 @@ const CLASSES: Readonly<Record<string, readonly [countMax: number, make: Make]>>
   writeFails: [2, once("writeFails")],
   slowLinks: [2, (draws, at, { nodes }) => slowLinks(nodes, at, duration(draws, 10_000), Math.round(draws.between(100, 1_500)))],
   allDisksStall: [2, (draws, at, { nodes }) => allDisksStall(nodes, at, duration(draws, 12_000))],
+  dropLarge: [2, (draws, at, { nodes }) => dropLarge(draws, nodes, at, Math.round(draws.between(2_000, 10_000)))],
 };
 
 /**

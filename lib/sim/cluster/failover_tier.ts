@@ -7,8 +7,16 @@ import { nodeName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
 import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
-import { SHARED_STALL_MS_MAX, steady, STEADY_MS, steadyThroughStalls, WAIT_MS_MAX } from "../workloads/steady.ts";
-import { allDisksStall, slowLinks } from "./draw_faults.ts";
+import {
+  LARGE_LOST_AT_MS,
+  SHARED_STALL_MS_MAX,
+  steady,
+  STEADY_MS,
+  steadyThroughStalls,
+  steadyWithLargeRecords,
+  WAIT_MS_MAX,
+} from "../workloads/steady.ts";
+import { allDisksStall, dropLarge, slowLinks } from "./draw_faults.ts";
 import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
 
 const NODES = 3;
@@ -58,6 +66,16 @@ const SHARED_STALL_CHANCE = 0.1;
 const drawSharedStall = (draws: Draws): readonly Fault[] =>
   allDisksStall(NODES, FIRST_FAULT_AT_MS + draws.below(10_000), Math.round(draws.between(FAULT_MS[1], SHARED_STALL_MS_MAX)));
 
+/** Fraction of the other runs whose only fault is a node that loses large packets until the end. */
+const LARGE_LOST_CHANCE = 0.1;
+
+function largePacketsPlan(seed: number): Plan {
+  const draws = new Draws(seed, "plan/large packets");
+  const faults = dropLarge(draws, NODES, LARGE_LOST_AT_MS - draws.below(2_000), STEADY_MS);
+  const workloads = [steadyWithLargeRecords.plan(draws)];
+  return { tier: "failover", seed, horizonMs: STEADY_MS, nodes: NODES, knobs: { ...ALWAYS, "net.lossShare": 0 }, workloads, faults };
+}
+
 const FAULTS: readonly Make[] = [
   ...(["kill", "powerLoss", "stop", "pause", "syncStalls", "diskFull"] as const).map(ofNode),
   ...[once("reset"), once("syncFails"), cut(1), cut(2), slowNetwork],
@@ -82,6 +100,7 @@ export const failoverTier: Tier = {
   plan(seed: number): Plan {
     const balancer = drawBalancerKnobs(seed);
     const stallsAll = new Draws(seed, "plan/shared stall?").chance(SHARED_STALL_CHANCE);
+    if (!stallsAll && new Draws(seed, "plan/large packets?").chance(LARGE_LOST_CHANCE)) return largePacketsPlan(seed);
     const faults = (stallsAll ? drawSharedStall : drawFaults)(new Draws(seed, "plan/faults"));
     const workload = steady.plan(new Draws(seed, "plan/steady"));
     const patient = isBalanced(balancer) && !faults.some(({ kind }) => SILENT_FAULTS.has(kind)) ? PATIENT : null;

@@ -14,6 +14,12 @@ export interface Transfer {
   speedUp(): void;
 }
 
+interface Cut {
+  readonly since: number;
+  /** Size of the largest packet that still passes, or -1. */
+  readonly passingBytes: number;
+}
+
 /** Maximum time to transmit one packet. Slow links use smaller packets to stay within it. */
 const PIECE_MS = 5;
 const PIECE_BYTES_MIN = 64;
@@ -24,8 +30,8 @@ export class Link {
   readonly #world: World;
   readonly #options: NetworkOptions;
   readonly #baseMs: number;
-  /** Start times of the network cuts that have not ended yet. */
-  readonly #cuts = new Set<{ readonly since: number }>();
+  /** The network cuts that have not ended yet. */
+  readonly #cuts = new Set<Cut>();
   readonly #stalled = new Set<Transfer>();
   readonly #transfers = new Set<Transfer>();
   #bytesPerMs: number;
@@ -51,7 +57,11 @@ export class Link {
   }
 
   get isCut(): boolean {
-    return this.#cuts.size > 0;
+    return this.drops(0);
+  }
+
+  drops(bytes: number): boolean {
+    return this.#cuts.size > 0 && this.#cuts.values().some(({ passingBytes }) => bytes > passingBytes);
   }
 
   /** Maximum packet size in bytes. It shrinks with the bandwidth, so that one packet never occupies the link for long. */
@@ -79,8 +89,8 @@ export class Link {
     return this.#busyUntil + this.delayMs(draws);
   }
 
-  cut(forMs: number): void {
-    const cut = { since: this.#world.now };
+  cut(forMs: number, passingBytes = -1): void {
+    const cut = { since: this.#world.now, passingBytes };
     this.#cuts.add(cut);
     this.#world.after(forMs, "net.mended", null, () => this.#endCut(cut));
   }
@@ -118,8 +128,8 @@ export class Link {
     for (const transfer of this.#transfers) transfer.speedUp();
   }
 
-  #endCut(cut: { readonly since: number }): void {
-    if (!this.#cuts.delete(cut) || this.#cuts.size > 0) return;
+  #endCut(cut: Cut): void {
+    if (!this.#cuts.delete(cut) || this.isCut) return;
     const lastedMs = this.#world.now - cut.since;
     const stalled = [...this.#stalled];
     this.#stalled.clear();

@@ -26,6 +26,8 @@ import type { SimNet } from "./types.ts";
 const SYN_TRIES = 7;
 /** Share of connections that break during a long network cut (over `FORGETTING_CUT_MS`), as if a firewall had forgotten them. */
 const FORGOTTEN_SHARE = 0.1;
+/** The largest packet that passes during the fault `dropLarge`. */
+const SMALL_PACKET_BYTES_MAX = 1_400;
 /** Addresses with which a machine connects to itself. */
 const ITSELF: ReadonlySet<string> = new Set(["0.0.0.0", "127.0.0.1", "localhost", "::", "::1", ""]);
 
@@ -116,6 +118,7 @@ export class Network implements SimNet {
       const name = `node${fault.node}`;
       this.#reset(({ hosts }) => hosts.includes(name));
     } else if (fault.kind === "halfOpen") this.#dropConnections(fault.from, fault.to);
+    else if (fault.kind === "dropLarge") this.#link(fault.from, fault.to).cut(fault.forMs, SMALL_PACKET_BYTES_MAX);
     else if (fault.kind === "throttle") this.#link(fault.from, fault.to).throttle(fault.bytesPerMs, fault.forMs);
     else if (fault.kind === "slowLink") this.#link(fault.from, fault.to).slowDown(fault.delayMs, fault.forMs);
     else this.#cutLink(fault.from, fault.to, fault.forMs);

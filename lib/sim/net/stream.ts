@@ -199,7 +199,7 @@ export class Stream implements Transfer {
 
   #arrive(): void {
     this.#event = null;
-    if (this.link.isCut) return this.link.stall(this);
+    if (this.link.drops(this.#queue[0]?.bytes.length ?? 0)) return this.link.stall(this);
     if (this.#queue.length === 0) {
       if (this.#hasFin && this.#receiver.onFin()) this.drop();
       return;

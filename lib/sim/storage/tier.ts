@@ -149,6 +149,7 @@ function happen(run: StorageRun, fault: Fault): void {
       return;
     case "reset":
     case "cut":
+    case "dropLarge":
     case "halfOpen":
     case "throttle":
     case "slowLink":

@@ -17,7 +17,7 @@ import { registryContexts } from "./registry_contexts.ts";
 import { replicaReads } from "./replica_reads.ts";
 import { retention } from "./retention.ts";
 import { sequences } from "./sequences.ts";
-import { steady, steadyThroughStalls } from "./steady.ts";
+import { steady, steadyThroughStalls, steadyWithLargeRecords } from "./steady.ts";
 import { topics } from "./topics.ts";
 import { transactions } from "./transactions.ts";
 import type { Workload } from "./types.ts";
@@ -36,6 +36,7 @@ const OTHERS: readonly Workload[] = [
   consumerGroups,
   steady,
   steadyThroughStalls,
+  steadyWithLargeRecords,
   minInSync,
   moves,
   unclean,

@@ -72,6 +72,31 @@ export const steadyThroughStalls: Workload = {
   oracles: [...namedOracles(RECORD_ORACLES), producerWaits(SHARED_STALL_MS_MAX + WAIT_MS_MAX), consumerWaits(WAIT_MS_MAX)],
 };
 
+/** Time by which a node begins to lose large packets in a run of `steadyWithLargeRecords`. */
+export const LARGE_LOST_AT_MS = 8_000;
+/** Time in which the node must notice the loss and hand its partitions over. */
+const HANDOVER_MS_MAX = 10_000;
+/** The limit for later records. It is too short for another handover, so the partitions must not return to the node. */
+const LATER_WAIT_MS_MAX = 2_000;
+
+/** The same workload with records that do not fit into a small packet. */
+export const steadyWithLargeRecords: Workload = {
+  ...steady,
+  kind: "steadyWithLargeRecords",
+  plan(draws) {
+    const plan = steady.plan(draws);
+    return { ...plan, kind: this.kind, knobs: { ...plan.knobs, valueBytes: 10_000 } };
+  },
+  oracles: [
+    ...namedOracles(RECORD_ORACLES),
+    ...[producerWaits(HANDOVER_MS_MAX), consumerWaits(HANDOVER_MS_MAX)],
+    (history) =>
+      producerWaits(LATER_WAIT_MS_MAX)(
+        history.filter((event) => "invokedAt" in event && event.invokedAt > LARGE_LOST_AT_MS + 2 * HANDOVER_MS_MAX),
+      ),
+  ],
+};
+
 /** Sends records at a steady rate without waiting for acknowledgements, so that sending continues throughout a failure. */
 async function produce(client: Client, budget: Budget, index: number): Promise<void> {
   const { context } = client;

@@ -119,6 +119,8 @@ export interface InSyncChange {
   readonly endsMove?: boolean;
   /** Whether to elect the preferred leader, too. Ignored if `isr` changes the in-sync replicas. */
   readonly electsPreferred?: boolean;
+  /** Whether the leader has stopped leading because it reaches no follower. It stays eligible. Needs version level 6. */
+  readonly resigns?: boolean;
 }
 
 export interface PartitionKey {

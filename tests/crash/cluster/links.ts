@@ -7,6 +7,8 @@ import { createServer, type Server, Socket } from "node:net";
 /** `there`: from the node that opened the connection to the other one. `back`: the opposite. */
 export type Direction = "there" | "back";
 
+const SMALL_BYTES_MAX = 4_000;
+
 interface Connection {
   readonly client: Socket;
   readonly server: Socket;
@@ -22,6 +24,8 @@ export class Link {
   /** Time for which the proxy holds the data of each direction. */
   delayMs = 0;
   #stopped: Direction | null = null;
+  /** The direction in which a large chunk blocks its connection, as with a wrong MTU. */
+  #withoutLarge: Direction | null = null;
   /** Runs when the fault ends. */
   #atEnd: (() => void)[] = [];
 
@@ -45,8 +49,12 @@ export class Link {
     this.#stopped = direction;
   }
 
+  dropLarge(direction: Direction): void {
+    this.#withoutLarge = direction;
+  }
+
   heal(): void {
-    this.#stopped = null;
+    this.#stopped = this.#withoutLarge = null;
     for (const resume of this.#atEnd.splice(0)) resume();
   }
 
@@ -79,6 +87,9 @@ export class Link {
     };
     from.on("data", (chunk: Buffer) => {
       if (this.delayMs === 0) from.pause(); // A slow link carries many chunks at once.
+      if (this.#withoutLarge === direction && chunk.length > SMALL_BYTES_MAX) {
+        passed = Promise.all([passed, new Promise<void>((resolve) => this.#atEnd.push(resolve))]);
+      }
       inOrder(() => to.write(chunk, () => from.resume()));
     });
     from.on("close", () =>

@@ -131,6 +131,12 @@ export class BarnabasCluster implements Cluster {
     this.#links.get(`${to}-${from}`)!.stop("back");
   }
 
+  /** Stops each connection from one node to another at its next large chunk, until `heal`. */
+  dropLarge(from: number, to: number): void {
+    this.#links.get(`${from}-${to}`)!.dropLarge("there");
+    this.#links.get(`${to}-${from}`)!.dropLarge("back");
+  }
+
   /** Delays all data between the nodes, so that each round trip takes `ms`. */
   setRoundTrip(ms: number): void {
     for (const link of this.#links.values()) link.delayMs = ms / 2;

@@ -13,6 +13,22 @@ export const PLANTED: readonly PlantedBug[] = [
     seedsMax: 20,
   },
   {
+    name: "a leader that reaches no follower keeps its partitions",
+    tier,
+    file: "lib/replication/leader/resignations.ts",
+    line: "      partition.resign();\n",
+    wrong: "",
+    seedsMax: 150,
+  },
+  {
+    name: "a node that loses large packets gets its partitions back",
+    tier,
+    file: "lib/replication/leader/sender.ts",
+    line: "this.cannotLead = cannotLead;",
+    wrong: "",
+    seedsMax: 150,
+  },
+  {
     name: "a broker with a stalled disk keeps its partitions",
     tier,
     file: "lib/node/cluster.ts",

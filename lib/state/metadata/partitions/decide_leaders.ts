@@ -14,7 +14,16 @@ import {
 import { changePartitions, isActive } from "../nodes/decide_brokers.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../image.ts";
 import { bestLog } from "./best_log.ts";
-import { electLeader, electPreferred, forgetReplica, withElected, withInSync, withLeader, withoutDoubt } from "./leadership.ts";
+import {
+  electLeader,
+  electPreferred,
+  forgetReplica,
+  replaceLeader,
+  withElected,
+  withInSync,
+  withLeader,
+  withoutDoubt,
+} from "./leadership.ts";
 import { endMove, mayEndMove } from "./moves.ts";
 import type { MetadataRecord } from "../records.ts";
 import { type MetadataRules, minInSyncOf } from "../rules.ts";
@@ -63,6 +72,7 @@ export function changeInSync(
       : withInSync(withoutDoubt(partition, change.matched ?? []), partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
     // Elect a new leader if the current one has removed itself from the ISR, because its log is damaged.
     let next = electLeader(withIsr, (id) => isActive(state, id), minInSync);
+    if (change.resigns === true) next = replaceLeader(partition, (id) => isActive(state, id), minInSync);
     const isSameIsr = isSame(partition.isr, change.isr);
     // A replica is elected only if it was in sync before. So a leader that moves away must ask a second time.
     if (change.endsMove === true && (isSameIsr || !partition.removing?.includes(leader))) {

@@ -72,6 +72,13 @@ export function withElected(partition: PartitionImage, leader: NodeId | -1, minI
   return { ...withLeader(partition, leader), isr, elr: eligibleReplicas(partition, isr, minInSync) };
 }
 
+/** Elects a successor for a leader that has resigned, and stays eligible. Without a candidate, the leader continues in a new epoch. */
+export function replaceLeader(partition: PartitionImage, isActive: IsActive, minInSync: ConfiguredMinInSync): PartitionImage {
+  const { leader, isr, elr } = partition;
+  const next = [...isr, ...elr].find((id) => id !== leader && isActive(id) && !isDoubtful(partition, id));
+  return next === undefined ? withLeader(partition, leader) : withElected(partition, next, minInSync);
+}
+
 /** Returns whether the first replica is in sync and not doubtful, but does not lead. */
 export function mayElectPreferred(partition: PartitionImage): boolean {
   const { leader, replicas: [preferred], isr } = partition;

@@ -19,6 +19,7 @@ test("FollowerSender lets the next partition read its segments if a waiting one 
   const partitions = [0, 1, 2].map((partition) => ({
     ...{ topicId: ZERO_UUID, partition, isLeader: true, leaderEpoch: 0, localStartOffset: 0, logEndOffset: 0, highWatermark: 0 },
     image: partitionState({ partition }),
+    expiringTo: 0,
     epochAt: () => 0,
     setFollowerFull() {},
     readRecent: () => null,

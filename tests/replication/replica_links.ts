@@ -101,6 +101,9 @@ export class Links {
   get network(): PeerNetwork {
     return this as unknown as PeerNetwork;
   }
+  isProbing(): boolean {
+    return false;
+  }
   handle(_purpose: string, handler: PurposeHandler): void {
     this.handler = handler;
   }

@@ -26,6 +26,7 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/peers/cluster_clock.ts",
     line: "? ownMs : Math.floor(medianMs)",
     wrong: "? ownMs : ownMs",
+    script: "tests/sim/scripts/cluster/leader_with_a_clock_in_the_past.json",
   },
   {
     name: "a follower confirms records before they are on its disk",

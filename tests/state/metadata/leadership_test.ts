@@ -4,7 +4,8 @@
  */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { nodeId, uuidFromBytes } from "../../../lib/protocol/mod.ts";
+import { type NodeId, nodeId, uuidFromBytes } from "../../../lib/protocol/mod.ts";
+import { replaceLeader } from "../../../lib/state/metadata/partitions/leadership.ts";
 import {
   type InSyncChange,
   type MetadataCommand,
@@ -226,4 +227,21 @@ test("only replicas with all committed records are in sync, eligible or elected,
     }),
     { numRuns: 3_000, seed: 1 },
   );
+});
+
+test("replaceLeader() elects an active replica without doubt, and keeps the former leader eligible", () => {
+  const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
+  const before = {
+    partition: 0,
+    replicas: [one, two, three],
+    leader: 1,
+    leaderEpoch: 4,
+    partitionEpoch: 9,
+    uncleanEpoch: 0,
+    isr: [one],
+    elr: [two, three],
+  };
+  const replace = (doubtful: NodeId[], fenced: NodeId[]) => replaceLeader({ ...before, doubtful }, (id) => !fenced.includes(id), 2);
+  expect(replace([two], [])).toMatchObject({ leader: 3, leaderEpoch: 5, isr: [3], elr: [1, 2] });
+  expect(replace([two], [three])).toMatchObject({ leader: 1, leaderEpoch: 5, isr: [1], elr: [2, 3] });
 });

@@ -40,8 +40,8 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "deletions expire before the undo time",
     "upload/writer.ts",
-    "atMs + undoMs(this.#context) <= draft.nowMs",
-    "atMs <= draft.nowMs",
+    "atMs + undoMs(this.#context) <= nowMs",
+    "atMs <= nowMs",
     150,
   ),
   planted(

@@ -12,7 +12,7 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "return false;",
     also: [{
       file: "lib/replication/partition/partition.ts",
-      line: "if (this.highWatermark >= this.#acknowledgedEnd) return [];",
+      line: "if (!this.hasUncommittedAcks) return [];",
       wrong: "return [];",
     }],
     seedsMax: 20,

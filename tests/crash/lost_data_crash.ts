@@ -113,19 +113,22 @@ const lastFrameOf = (node: number) => (): void => {
   writeFileSync(join(wal, name), bytes);
 };
 
-test.each([["a damaged last frame", lastFrameOf], ["a snapshot", snapshot]])("%s on node 2, while node 1 is stopped", async (_, prepare) => {
-  await end([1], "SIGTERM");
-  await producer.progress.continues();
-  const damage = prepare(2);
-  await producer.progress.continues();
-  await end([2, 3], "SIGKILL");
-  damage();
-  await start([1, 2]);
-  const hasNoLeaders = async () => (await partitionsOf(cluster, 1, place.topic)).every(({ leader }) => leader === -1) || null;
-  await eventually("the wait for node 3", hasNoLeaders);
-  await start([3]);
-  await healthy();
-});
+test.each([["a damaged last frame", lastFrameOf], ["a snapshot", snapshot]])(
+  "%s on node 2, while node 1 is stopped",
+  async (_, prepare) => {
+    await end([1], "SIGTERM");
+    await producer.progress.continues();
+    const damage = prepare(2);
+    await producer.progress.continues();
+    await end([2, 3], "SIGKILL");
+    damage();
+    await start([1, 2]);
+    const hasNoLeaders = async () => (await partitionsOf(cluster, 1, place.topic)).every(({ leaderId }) => leaderId === -1) || null;
+    await eventually("the wait for node 3", hasNoLeaders);
+    await start([3]);
+    await healthy();
+  },
+);
 
 test("a damaged write-ahead log", async () => {
   await end([1], "SIGTERM");

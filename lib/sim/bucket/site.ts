@@ -157,7 +157,7 @@ export class Site {
     else if (fault.kind === "damage") this.nodes.damage(fault);
     else if (fault.kind === "newDisk") {
       this.claimAtLoss ??= this.claim;
-      this.nodes.replaceDisk(fault, [], () => {});
+      this.nodes.replaceDisk(fault, [], Infinity);
     } else this.nodes.apply(fault as ProcessFault | DiskFault, isOver);
   }
 

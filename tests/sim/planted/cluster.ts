@@ -63,15 +63,15 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a broker without all committed records becomes leader",
     tier,
     file: "lib/state/metadata/partitions/leadership.ts",
-    line: "?? replicas.find((id) => elr.includes(id) && isActive(id));",
+    line: "?? replicas.find((id) => elr.includes(id) && isCandidate(id));",
     wrong: "?? replicas.find((id) => isActive(id));",
   },
   {
     name: "a broker that has restarted continues to lead in the same epoch",
     tier,
     file: "lib/state/metadata/nodes/decide_brokers.ts",
-    line: "    else if (next.replicas.length > 1 && next.leader === broker.id) next = electLeader(next, isOther, minInSync);\n",
-    wrong: "",
+    line: "if (next.leader === id && (hasLostData || next.replicas.length > 1))",
+    wrong: "if (next.leader === id && hasLostData)",
   },
   {
     name: "an interrupted command is never repeated on the new controller",

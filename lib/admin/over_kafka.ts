@@ -23,7 +23,7 @@ const METHODS = ["GET", "POST", "PUT", "DELETE"];
  * bound to a private address.
  */
 const CHANGEABLE =
-  /^\/v1\/(?:bucket\/\w+|moves|balance(?:\/pinned\/[^/]+)?|removals(?:\/cancel)?|elections\/preview|version-level|topics\/[^/]+\/replication-factor|queues\/[^/]+(?:\/dead-letters\/\w+)?)$/;
+  /^\/v1\/(?:bucket\/\w+|moves|balance(?:\/pinned\/[^/]+)?|removals(?:\/cancel)?|elections\/preview|version-level|set-aside\/delete|topics\/[^/]+\/replication-factor|queues\/[^/]+(?:\/dead-letters\/\w+)?)$/;
 
 const TURNED_OFF = {
   admin: (nodeId: number) => `The HTTP admin API of node ${nodeId} is off: restart the node with --admin HOST:PORT, or name another node`,

@@ -43,6 +43,10 @@ export const COMMANDS: CommandTable = {
     summary: "try out a cluster; show its brokers, quorum, disks, producers and supported APIs",
     load: async () => (await import("./cluster/mod.ts")).clusterGroup,
   },
+  "set-aside": {
+    summary: "list, export and delete the records that a partition has lost and a node has kept",
+    load: async () => (await import("./set_aside/mod.ts")).setAsideGroup,
+  },
   bucket: {
     summary: "show and verify the copy of the cluster in its bucket, and undo deletions",
     load: async () => (await import("./bucket/mod.ts")).bucketGroup,

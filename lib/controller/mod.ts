@@ -8,6 +8,7 @@ import type { ControllerSettings } from "./settings.ts";
 
 export type * from "./types.ts";
 export { CommandTooLarge, NotController } from "./errors.ts";
+export { CommittedEntryLost } from "../raft/mod.ts";
 export { NodeController } from "./node_controller.ts";
 export { defaultRaftDriverSettings, type Peers, RaftDriver, type RaftDriverSettings, type RaftHost } from "./quorum/raft_driver.ts";
 export type { FactExchange } from "./commands/fact_exchange.ts";

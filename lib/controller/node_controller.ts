@@ -13,6 +13,7 @@ import {
   decodeRecords,
   decodeSnapshot,
   deltaBetween,
+  encodeRecords,
   encodeSnapshot,
   type MetadataCommand,
   type MetadataDelta,
@@ -129,6 +130,11 @@ export class NodeController implements Controller, RaftHost {
       settings: settings.raft,
       learnerId: 1 + Math.floor(io.random("learner").float() * 2 ** 52),
       random: () => election.float(),
+      firstCommand: (index, term) => {
+        if (peers === null || versionLevel(this.#state) < VERSION_LEVELS.faultModel) return null;
+        const start = { index, term, id: Math.floor(io.random("term").float() * 2 ** 52), wallMs: Math.floor(io.clock.wall()) };
+        return encodeRecords([{ type: "termBegun", start }]);
+      },
     });
     this.#driver = new RaftDriver(io, settings.driver, raft, store, peers, this);
     this.readLease = new ReadLease(io, raft, settings);
@@ -217,6 +223,9 @@ export class NodeController implements Controller, RaftHost {
     this.versions.check();
   }
 
+  get isStarting(): boolean {
+    return this.#start !== null;
+  }
   get isClosed(): boolean {
     return this.#closed;
   }
@@ -360,6 +369,9 @@ export class NodeController implements Controller, RaftHost {
   }
   async setFeature(feature: string, level: number, deadline: Deadline): Promise<void> {
     await this.#commands.run({ kind: "setFeature", feature, level }, deadline);
+  }
+  async setOldCopyWitnesses(ids: readonly NodeId[], isAdded: boolean, deadline: Deadline): Promise<void> {
+    await this.#commands.run({ kind: "setOldCopyWitnesses", ids, isAdded }, deadline);
   }
   async nextProducerId(deadline: Deadline): Promise<ProducerId> {
     return await this.#io.deadlines.guard(deadline, "producer ids", this.#producerIds.next());

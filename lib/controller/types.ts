@@ -77,6 +77,8 @@ export interface Controller {
   current(deadline: Deadline): Promise<boolean>;
   /** Waits until this node has applied all changes that the controller has accepted so far. Unlike `current`, it always asks. */
   catchUp(deadline: Deadline): Promise<void>;
+  /** Changes `MetadataImage.oldCopyWitnesses`. Needs version level 6. */
+  setOldCopyWitnesses(ids: readonly NodeId[], isAdded: boolean, deadline: Deadline): Promise<void>;
   readonly readLease: Pick<ReadLease, "isValid" | "confirmed" | "suspend" | "maxMs" | "expiredMs">;
   readonly versions: Pick<VersionLevels, "levelMax" | "status" | "raise">;
   /** The round trips to the other nodes. Empty on a single node. */

@@ -3,11 +3,13 @@
  * from the other nodes (decision 35).
  */
 import { type NodeController, NotController, RemoteCommands } from "../controller/mod.ts";
-import type { LocalDisk, PeerNetwork } from "../peers/mod.ts";
+import type { LocalDisk, PeerNetwork, RaftHistory } from "../peers/mod.ts";
 import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import { CorruptLog, CorruptRaft, DAMAGED_FOLDER, type DirectoryRepair, type NodeStorage, RETIRED } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
+import { findFork, historyOf } from "./old_copies/fork.ts";
+import { SetAsideKeeper } from "./old_copies/set_aside_keeper.ts";
 import { removalOf } from "./roster.ts";
 import { SettingsRefused } from "./start_attempt.ts";
 
@@ -17,9 +19,15 @@ const RETRY_MS = 200;
 
 const log = logOf("node");
 
-/** Ends a start, because the data directory is an old copy. The next attempt must begin with the repair `outdated`. */
+/** The first step of a start: a repair, or the return to the Raft index of a fork. */
+export type Remedy = { readonly repair?: DirectoryRepair; readonly forkIndex?: number };
+
+/** Ends a start, because the data directory does not fit the cluster. The next attempt must begin with the remedy. */
 export class OutdatedDirectory extends Error {
   override readonly name = "OutdatedDirectory";
+  constructor(message: string, readonly remedy: Remedy) {
+    super(message);
+  }
 }
 
 /** Files are damaged, and no controller has answered whether they may be set aside. A later start may succeed. */
@@ -27,8 +35,9 @@ export class RepairPostponed extends Error {
   override readonly name = "RepairPostponed";
 }
 
-/** Finds out from the other nodes whether this node's data directory has forgotten something that the node had confirmed. */
+/** Finds out from the other nodes whether this node's data directory has forgotten something that it had confirmed, or the others have. */
 export class OutdatedCheck implements LocalDisk {
+  readonly keeper: SetAsideKeeper;
   readonly #io: Io;
   readonly #storage: NodeStorage;
   readonly #controller: () => NodeController | null;
@@ -41,6 +50,7 @@ export class OutdatedCheck implements LocalDisk {
     this.#storage = storage;
     this.#controller = controller;
     this.#onOutdated = onOutdated;
+    this.keeper = new SetAsideKeeper(io, storage);
   }
 
   get directoryId(): LocalDisk["directoryId"] {
@@ -65,6 +75,29 @@ export class OutdatedCheck implements LocalDisk {
     this.#phase = "running";
   }
 
+  history(): RaftHistory | null {
+    const controller = this.#controller();
+    if (controller === null) return null;
+    const { image, core } = controller;
+    const isInstallingSnapshot = image.index < core.status.applied;
+    return isInstallingSnapshot ? historyOf(image, [], image.index) : historyOf(image, core.unapplied(), core.commit);
+  }
+
+  compare(node: number, other: RaftHistory): string | null {
+    const own = this.history();
+    const fork = own && findFork(own, other);
+    if (fork === null) return null;
+    const { nodeId } = this.#storage.identity;
+    const [behind, ahead] = fork.isAbandoned ? [nodeId, node] : [node, nodeId];
+    const found = `node ${ahead} has continued without the metadata that node ${behind} has from entry ${fork.index} on`;
+    if (!fork.isAbandoned || this.#phase === "outdated") return found;
+    if (this.#phase === "starting") {
+      this.#phase = "outdated";
+      this.#onOutdated(new OutdatedDirectory(found, { forkIndex: fork.index }));
+    } else this.#io.fatal(EXIT_SOFTWARE, `Cannot continue: ${found}. Start the node again. It then sets its later records aside`);
+    return found;
+  }
+
   check(node: NodeId, reportedSequence: number): string | null {
     const problem = "the data directory of this node is outdated";
     const missingCommits = reportedSequence - this.recoveredSequence;
@@ -76,7 +109,7 @@ export class OutdatedCheck implements LocalDisk {
     if (this.#phase === "starting") {
       this.#phase = "outdated";
       log("warn", "The data directory is an old copy. This node does not vote or lead until it has caught up", { found });
-      this.#onOutdated(new OutdatedDirectory(found));
+      this.#onOutdated(new OutdatedDirectory(found, { repair: "outdated" }));
       return problem;
     }
     if (reportedSequence === RETIRED) {
@@ -85,7 +118,8 @@ export class OutdatedCheck implements LocalDisk {
     }
     if (this.#phase === "running") {
       log("error", "This node was started with an old copy of its data directory. Records that only this node had may be lost", { found });
-      this.#controller()?.resign(); // The other node follows only a leader that has forgotten nothing.
+      this.keeper.noticeOldCopy();
+      this.#controller()?.resign(); // Below version level 6, the other node follows only a leader that has forgotten nothing.
     }
     this.#phase = "reported";
     return null;

@@ -5,7 +5,7 @@
 import { formatAddress } from "../config/mod.ts";
 import type { Io } from "../io/mod.ts";
 import { type NodeId, nodeId, ZERO_UUID } from "../protocol/mod.ts";
-import { decodeRecords, decodeSnapshot, encodeSnapshot, MetadataState, rescueRecords } from "../state/mod.ts";
+import { decodeRecords, decodeSnapshot, encodeSnapshot, MetadataState, rescueRecords, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
 import { DataDirectoryRefused, type DirectoryRepair, type NodeStorage, openStorage, type RaftStore, readIdentity } from "../storage/mod.ts";
 
 /** The expected result of a rescue for one partition. */
@@ -76,6 +76,9 @@ export function rescue(io: Io, directory: string): Promise<void> {
     const { hardState, entries, snapshot } = storage.raft.recovered;
     const term = Math.max(hardState?.term ?? 0, entries.at(-1)?.term ?? 0, snapshot?.meta.term ?? 0) + TERM_JUMP;
     const index = state.index + INDEX_JUMP;
+    // The latest possible time makes this branch of the log win against any that the lost nodes have.
+    const start = { index: state.index + 1, term, id: Math.floor(io.random("term").float() * 2 ** 52), wallMs: Number.MAX_SAFE_INTEGER };
+    if (versionLevel(state) >= VERSION_LEVELS.faultModel) state.replay({ type: "termBegun", start });
     await storage.raft.saveSnapshot({ index, term, voters: [id] }, encodeSnapshot(state), deadline);
     await storage.raft.persist({ term, votedFor: null, commit: index }, [], deadline);
   });
@@ -106,7 +109,7 @@ async function withStorage<T>(
 }
 
 /** Returns the metadata after all stored entries. The last ones may be committed although this node has not learned that. */
-function latestState({ snapshot, entries }: RaftStore["recovered"]): MetadataState {
+export function latestState({ snapshot, entries }: RaftStore["recovered"]): MetadataState {
   const state = snapshot === null ? new MetadataState() : decodeSnapshot(snapshot.data, snapshot.meta.index);
   for (const entry of entries) {
     if (entry.kind === "command") { for (const record of decodeRecords(entry.data)) state.replay(record); }

@@ -68,6 +68,7 @@ import {
 } from "../config/mod.ts";
 import {
   Balancer,
+  CommittedEntryLost,
   followBrokerConfigs,
   followClusterSize,
   hasLostData,
@@ -85,7 +86,8 @@ import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.
 import { checkBucket, mayBeginTiering, openBucket, startBucket } from "./bucket.ts";
 import { checkCleanup } from "./cleanup_check.ts";
 import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster.ts";
-import { openOrRepair, OutdatedDirectory } from "./repair.ts";
+import { rewind } from "./old_copies/rewind.ts";
+import { openOrRepair, OutdatedDirectory, type Remedy } from "./repair.ts";
 import { findPlace } from "./join.ts";
 import { nodeListOf, type Seat } from "./roster.ts";
 import { SettingsRefused, START_MS, StartAttempt } from "./start_attempt.ts";
@@ -213,15 +215,19 @@ export class RunningNode {
  * @throws {SettingsRefused} @throws {DataDirectoryRefused} @throws {IoFailed}
  */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
-  try {
-    return await start(options, null);
-  } catch (error) {
-    if (!(error instanceof OutdatedDirectory)) throw error;
-    return await start(options, "outdated");
+  // Each remedy removes its cause, so this ends.
+  for (let remedy: Remedy = {};;) {
+    try {
+      return await start(options, remedy);
+    } catch (error) {
+      if (error instanceof CommittedEntryLost) remedy = { forkIndex: error.index };
+      else if (error instanceof OutdatedDirectory) remedy = error.remedy;
+      else throw error;
+    }
   }
 }
 
-async function start(options: NodeOptions, repair: DirectoryRepair | null): Promise<RunningNode> {
+async function start(options: NodeOptions, remedy: Remedy): Promise<RunningNode> {
   const deadline = options.io.deadlines.in("start", START_MS);
   const plan = planOf(options);
   const attempt = new StartAttempt(
@@ -238,7 +244,7 @@ async function start(options: NodeOptions, repair: DirectoryRepair | null): Prom
     const facts = new FactCollector(early.io, early.settings);
     const http = await openHttpListeners(early, facts);
     const context = await takeSeat(early, facts);
-    const { storage, topicNames } = await openDataDirectory(context, repair);
+    const { storage, topicNames } = await openDataDirectory(context, remedy);
     const links = await connectToCluster(context, storage, facts);
     const { controller, rules } = await startController(context, storage, links, topicNames);
     const replicas = await startReplicas(context, storage, links, controller);
@@ -369,7 +375,7 @@ async function openHttpListeners({ io, config, settings, meter, attempt, tls, me
 }
 
 /** Recovers the data. A node of a cluster sets damaged files aside if the other nodes have copies. */
-async function openDataDirectory(context: StartContext, repair: DirectoryRepair | null) {
+async function openDataDirectory(context: StartContext, { repair, forkIndex }: Remedy) {
   const { io, settings, nodeId, seat, directory, inMemory, tuning, interrupted, attempt } = context;
   const options = {
     ...storageSettings(settings, inMemory, context.memory.limitBytes),
@@ -387,12 +393,13 @@ async function openDataDirectory(context: StartContext, repair: DirectoryRepair 
     return peerNetwork(io, { security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null, cluster }, seat!, settings);
   };
   const hasOthers = seat !== null && nodeListOf(seat).nodes.some(({ id }) => id !== nodeId);
-  const storage = await (!hasOthers ? open(repair) : openOrRepair({ directory, open, network, interrupted }, repair));
+  const storage = await (!hasOthers ? open(repair ?? null) : openOrRepair({ directory, open, network, interrupted }, repair ?? null));
   attempt.onFailure(() => storage.close(attempt.deadline));
   if (seat === null && storage.identity.voters !== undefined) {
     const list = await readNodeListFile(io, directory, io.deadlines.in("start", START_MS)) as ClusterList | null;
     refuseWithoutPeers(directory, list?.nodes.length ?? 0);
   }
+  if (forkIndex !== undefined && !await rewind(io, storage, forkIndex)) throw new OutdatedDirectory("forked", { repair: "forked" });
   return { storage, topicNames };
 }
 
@@ -463,6 +470,7 @@ async function startReplicas(
   // Checks that the data directory belongs to this cluster. Must run before `ReplicaSet`, which removes the logs of topics that this
   // cluster has deleted.
   await storage.setClusterId(controller.image.clusterId, attempt.deadline);
+  links?.disk.keeper.follow(controller);
   const replicas = new ReplicaSet({
     io,
     nodeId,

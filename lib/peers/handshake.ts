@@ -81,6 +81,12 @@ interface ProcessOnDisk {
   readonly incarnationId: Uuid;
 }
 
+/** A summary of a Raft log: its commit index, and the first entry of each of its latest terms (decision 95). */
+export interface RaftHistory {
+  readonly commit: number;
+  readonly terms: readonly Readonly<Record<"index" | "term" | "id" | "wallMs", number>>[];
+}
+
 /** The means with which nodes find out that one of them has forgotten what it had confirmed (decision 35). */
 export interface LocalDisk {
   readonly directoryId: Uuid;
@@ -101,6 +107,10 @@ export interface LocalDisk {
    * Returns why this node must not talk to other nodes, or null.
    */
   check(node: NodeId, reportedSequence: number): string | null;
+  /** Returns null until the Raft log is open. */
+  history(): RaftHistory | null;
+  /** Returns why the two nodes must not talk to each other because their Raft logs have forked, or null. */
+  compare(node: number, history: RaftHistory): string | null;
 }
 
 /** Creates the introduction of this node for the handshake, and checks those of other nodes. */
@@ -217,6 +227,6 @@ export const wrongNode = (expected: number, found: number): string =>
 /** Returns the error message for a node that has forgotten what it had reported to the local one. */
 export const oldCopy = (other: number, own: number): string =>
   `node ${other} has an old copy of its data directory, so node ${own} does not follow it. If node ${own} keeps waiting, only it may have ` +
-  `the later records: stop all nodes and run "barnabas cluster rescue" there, or give them up and start it with an empty directory`;
+  `the later records: stop all nodes and run "barnabas cluster rescue" there`;
 
 export const duplicate = (id: number): string => `two running nodes have the id ${id}. Give each node its own id`;

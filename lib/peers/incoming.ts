@@ -22,7 +22,7 @@ import {
 } from "../protocol/mod.ts";
 import { DialerCheck, newNonce, WRONG_SECRET } from "./authentication.ts";
 import { FramedSocket, type FrameHandler } from "./framed_socket.ts";
-import { commonVersion, type Introduction, removed } from "./handshake.ts";
+import { commonVersion, type Introduction, type RaftHistory, removed } from "./handshake.ts";
 import type { JoinProblem, JoinRequest, JoinResponse } from "./join.ts";
 import { Challenge, Hello, Join, Ping, Proof } from "./messages.ts";
 import { NO_ANNOUNCEMENT } from "./node_list.ts";
@@ -52,7 +52,7 @@ type PeerApi<Response> = HeaderOf & { readonly response: Message<unknown, Respon
 const HELLO_BYTES_MAX = 4 * 1024;
 
 /** The handshake request of another node: its identity, what the connection is for (such as `raft`), and the node it wants to reach. */
-export type HelloRequest = Introduction & {
+export type HelloRequest = Introduction & RaftHistory & {
   readonly purpose: string;
   readonly receiverId: number;
   readonly directoryId: Uuid;

@@ -72,7 +72,11 @@ export class PeerListener {
       return this.#reject(connection, own, problem);
     }
     const reportedSequence = this.#reportedSequence(hello);
-    if (hello.purpose === RAFT_PURPOSE && identity.disk?.isStarting && reportedSequence > hello.recoveredSequence) {
+    const fork = hello.commit < 0 ? null : identity.disk?.compare(hello.nodeId, hello) ?? null;
+    if (fork !== null) return this.#reject(connection, own, fork, reportedSequence);
+    // Without terms to compare, this node cannot follow an old copy safely.
+    const isRisky = hello.purpose === RAFT_PURPOSE && hello.terms.length === 0 && identity.disk?.isStarting;
+    if (isRisky && reportedSequence > hello.recoveredSequence) {
       return this.#reject(connection, own, oldCopy(hello.nodeId, own.nodeId), reportedSequence);
     }
     const known = this.#identified.get(keyOf(hello));

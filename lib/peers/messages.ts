@@ -106,6 +106,9 @@ export const Hello = api(
       recoveredSequence: tagged(1, 0, int64, 0),
       /** Whether the sender's cluster has a list of nodes and a controller. */
       hasController: tagged(16, 0, bool, false),
+      /** See `RaftHistory`. `commit` is -1 if the sender has none. */
+      commit: tagged(30, 0, int64, -1),
+      terms: tagged(31, 0, array({ index: int64, term: int64, id: int64, wallMs: int64 })),
       roundTripMaxMs,
       ...release,
     },

@@ -8,6 +8,7 @@ export {
   type LocalDisk,
   type LocalNode,
   RAFT_PURPOSE,
+  type RaftHistory,
   type Release,
   type VoterRule,
 } from "./handshake.ts";

@@ -269,7 +269,8 @@ export class OutgoingConnection implements FrameHandler {
     const sentAt = clock.mono();
     const { directoryId, recoveredSequence } = identity.disk ?? { directoryId: ZERO_UUID, recoveredSequence: 0 };
     const introduction = { ...identity.introduce(), purpose: this.#purpose, receiverId: this.peerId, directoryId, recoveredSequence };
-    this.#request(Hello, 0, { ...introduction, hasController: identity.cluster?.hasController ?? false }, (other) => {
+    const cluster = { ...identity.disk?.history(), hasController: identity.cluster?.hasController ?? false };
+    this.#request(Hello, 0, { ...introduction, ...cluster }, (other) => {
       const own = identity.introduce();
       const isOther = other.nodeId !== this.peerId && other.nodeId !== own.nodeId;
       const problem = other.problem ??

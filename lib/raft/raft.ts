@@ -35,6 +35,7 @@ export class Raft {
   readonly #leaderContact: LeaderContact;
   readonly #election: ElectionTimer;
   readonly #founding = new Founding();
+  readonly #firstCommand: RaftOptions["firstCommand"];
 
   #role: Role = "follower";
   #leader: NodeId | null = null;
@@ -50,6 +51,7 @@ export class Raft {
   constructor(options: RaftOptions) {
     checkRaftSettings(options.settings);
     this.#id = options.id;
+    this.#firstCommand = options.firstCommand;
     this.#settings = options.settings;
     this.#state = new RaftState(options);
     this.#log = this.#state.log;
@@ -270,7 +272,8 @@ export class Raft {
     this.#state.lease.end();
     this.#replication = new Replication(this.#state, now, this.#leaderContact.leaderOf(this.#state.term - 1), votes);
     // Committing this entry also commits the entries of earlier terms (thesis 3.6.2).
-    this.#replication.append([NOOP], now);
+    const data = this.#firstCommand?.(this.#log.lastIndex + 1, this.#state.term) ?? null;
+    this.#replication.append([data === null ? NOOP : { kind: "command", data }], now);
   }
 
   #becomeFollower(term: number, leader: NodeId | null, now: number): void {

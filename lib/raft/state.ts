@@ -37,11 +37,16 @@ export interface RaftOptions {
   readonly learnerId?: number;
   /** Returns a number in [0, 1) to randomize election timeouts. */
   readonly random: () => number;
+  /** Returns the command with which a new leader begins its term, or null for an empty entry. */
+  readonly firstCommand?: (index: number, term: number) => Uint8Array | null;
 }
 
 /** The leader lacks an entry that this node has committed. A majority must have forgotten it, for example because of old disks. */
 export class CommittedEntryLost extends Error {
   override readonly name = "CommittedEntryLost";
+  constructor(readonly index: number, leader: NodeId) {
+    super(`the log of leader ${leader} conflicts with committed entry ${index}`);
+  }
 }
 
 export class RaftState {
@@ -133,7 +138,7 @@ export class RaftState {
 
   /** Removes the entry at `index` and all later ones. @param leader Leader whose log conflicts with this log, for the error message. */
   truncateFrom(index: number, leader: NodeId): void {
-    if (index <= this.commit) throw new CommittedEntryLost(`the log of leader ${leader} conflicts with committed entry ${index}`);
+    if (index <= this.commit) throw new CommittedEntryLost(index, leader);
     this.log.truncateFrom(index);
     this.voters.truncateFrom(index);
     this.#durable = Math.min(this.#durable, index - 1);

@@ -7,6 +7,7 @@ import { type NodeId, type TopicIdPartition, type Uuid, ZERO_UUID } from "../pro
 import { type MetadataDelta, type MetadataImage, type PartitionImage, type TopicImage, versionLevel } from "../state/mod.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
+import { precedesElection } from "./follower/copy_plan.ts";
 import { LocalPartition } from "./partition/partition.ts";
 import type { Replicator } from "./replicator.ts";
 import type { Partition, Partitions, RemoteLogs } from "./types.ts";
@@ -51,6 +52,8 @@ export class ReplicaSet implements Partitions {
   readonly #deletions = new Set<Promise<void>>();
   /** Epoch with which each broker has last registered. */
   readonly #brokerEpochs = new Map<NodeId, number>();
+  /** Logs that are being set aside before their deletion. */
+  readonly #leaving = new Set<PartitionLog>();
   readonly #remoteLogs = () => this.remoteLogs;
   #openTimer: Timer | null = null;
   #count = 0;
@@ -138,7 +141,11 @@ export class ReplicaSet implements Partitions {
     for (const topic of delta.topicsCreated) this.#sync(topic);
     for (const topic of delta.topicsChanged) this.#sync(topic);
     if (this.isRegistered && !wasRegistered) {
-      for (const { topicId, partition } of [...this.#dependencies.storage.logs()]) this.#deleteIfMoved(image.topicById(topicId), partition);
+      for (const log of [...this.#dependencies.storage.logs()]) {
+        const topic = image.topicById(log.topicId);
+        if (topic?.partitions[log.partition] !== undefined) this.#deleteIfMoved(topic, log.partition, false);
+        else if (this.#dependencies.replicator !== undefined) this.#setAside(log, topic?.name ?? log.topicId);
+      }
     }
     if (delta.brokersChanged) this.#dependencies.replicator?.brokersChanged(this.all());
     const before = this.#tieringInputs;
@@ -226,7 +233,7 @@ export class ReplicaSet implements Partitions {
       const present = hosted?.partitions[state.partition];
       if (!state.replicas.includes(nodeId)) {
         if (present !== undefined) this.#remove(present, hosted!, "NOT_LEADER_OR_FOLLOWER");
-        this.#deleteIfMoved(topic, state.partition);
+        this.#deleteIfMoved(topic, state.partition, present !== undefined);
         continue;
       }
       if (present !== undefined) {
@@ -249,7 +256,8 @@ export class ReplicaSet implements Partitions {
     // After a restart, this node must not lead in the old leader epoch, because it may have lost records. The controller starts a new epoch
     // when the node registers.
     const firstLedEpoch = isRestart && state.replicas.length > 1 ? state.leaderEpoch + 1 : 0;
-    const opened = new LocalPartition(io, nodeId, topic.name, log, state, settings, replicator, firstLedEpoch, this.#remoteLogs);
+    const setAside = replicator && storage.setAside;
+    const opened = new LocalPartition(io, nodeId, topic.name, log, state, settings, replicator, firstLedEpoch, this.#remoteLogs, setAside);
     const tier = topic.tiers?.get(state.partition);
     if (tier !== undefined) opened.configure(settings, tier);
     return opened;
@@ -287,15 +295,27 @@ export class ReplicaSet implements Partitions {
    * Deletes the log of a partition that has moved away. Until this process has registered, its metadata may be older than that of the
    * previous process, which may have got the partition back. A partition without in-sync replicas may have no other copy.
    */
-  #deleteIfMoved(topic: TopicImage | null, partition: number): void {
+  #deleteIfMoved(topic: TopicImage, partition: number, wasOpen: boolean): void {
     const { nodeId, storage } = this.#dependencies;
-    const state = topic?.partitions[partition];
-    if (state === undefined || !this.isRegistered || state.replicas.includes(nodeId) || state.isr.length === 0) return;
-    const log = storage.log(topic!.topicId, partition);
+    const state = topic.partitions[partition]!;
+    if (!this.isRegistered || state.replicas.includes(nodeId) || state.isr.length === 0) return;
+    const log = storage.log(topic.topicId, partition);
     // The removal of a replica begins a new leader epoch. A log with records of that epoch is newer than the metadata.
     if (log === null || log.latestEpoch >= state.leaderEpoch) return;
-    logOf("replication")("info", "Deleting the log of a partition that has moved to other nodes", { topic: topic!.name, ...describe(log) });
+    if (precedesElection(log, state.uncleanEpoch) || !wasOpen && storage.setAside.isLossSuspected) return this.#setAside(log, topic.name);
+    logOf("replication")("info", "Deleting the log of a partition that has moved to other nodes", { topic: topic.name, ...describe(log) });
     this.#delete(log);
+  }
+
+  /** Sets aside a log that may have the only copy of some records. Then deletes it, unless the partition has returned to this node. */
+  #setAside(log: PartitionLog, topic: string): void {
+    if (this.#leaving.has(log)) return;
+    this.#leaving.add(log);
+    const { topicId, partition } = log;
+    this.#dependencies.storage.setAside.keep({ topic, topicId, partition, offset: 0, isLoss: true }).then(
+      () => this.byId(topicId, partition) === null && this.#delete(log),
+      (error: unknown) => this.#warn("Cannot set aside a log. The next start tries again", { ...describe(log), cause: String(error) }),
+    ).finally(() => this.#leaving.delete(log));
   }
 
   /** Deletes a log. If this fails, the log is deleted after the next start of the node. */

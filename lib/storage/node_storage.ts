@@ -29,6 +29,7 @@ import type { WalPosition } from "./wal/frame.ts";
 import type { GroupCommit } from "./wal/group_commit.ts";
 import { Wal } from "./wal/wal.ts";
 import { Witness } from "./directory/witness.ts";
+import { SetAsideFolder } from "./set_aside/set_aside_folder.ts";
 import { Writeback } from "./checkpoint/writeback.ts";
 
 const FILE_MS = 30_000;
@@ -38,6 +39,7 @@ const UPLOAD_BYTES_MIN = 256 * 1024;
 export class NodeStorage implements Storage {
   readonly raft: StoredRaft;
   readonly witness: Witness;
+  readonly setAside: SetAsideFolder;
   /** Value of `walSequence` at the end of the recovery. */
   recoveredSequence = 0;
   /** The epoch with which this process has registered its broker. A clean stop stores it. */
@@ -97,6 +99,14 @@ export class NodeStorage implements Storage {
     });
     this.raft = new StoredRaft(io, `${directory}/raft`);
     this.witness = new Witness(io, directory, (error) => this.#backgroundFailed("witness", error));
+    this.setAside = new SetAsideFolder({
+      io,
+      directory,
+      report: settings.log,
+      find: ({ topicId, partition }) => this.log(topicId, partition),
+      wrote: (byteLength) => this.#space.wrote(byteLength),
+      failed: (error) => this.#backgroundFailed("set aside", error),
+    });
     this.#space = new DiskSpaceMonitor(io, directory, settings, () => this.#spaceChanged(), (space) => this.#spaceChecked(space));
     this.#writeback = new Writeback(io, settings, {
       drained: () => this.#wal?.wake(),
@@ -301,7 +311,7 @@ export class NodeStorage implements Storage {
       topicsDirectory: `${this.#directory}/topics`,
       files: this.#walFiles,
       raft: this.raft,
-      discardsRaft: this.identity.repair === "raft",
+      discardsRaft: this.identity.repair === "raft" || this.identity.repair === "forked",
       fileMs: FILE_MS,
       find: (topicId, partition) => this.log(topicId, partition),
       open: (topicId, partition, exists) => this.#openLog(topicId, partition, DEFAULT_LOG_SETTINGS, exists),
@@ -351,6 +361,7 @@ export class NodeStorage implements Storage {
     if (replayedFrames > 0) this.#settings.log("info", "Replayed the WAL since the last checkpoint", replayed);
     await this.#space.check();
     if (this.identity.voters !== undefined) await this.witness.load(this.#settings.log, this.#io.deadlines.in("witness.load", FILE_MS));
+    if (this.identity.voters !== undefined) await this.setAside.load();
     if (this.identity.repair !== undefined) await this.#completeRepair();
   }
 
@@ -412,7 +423,7 @@ export class NodeStorage implements Storage {
 
   async #close(): Promise<void> {
     try {
-      await Promise.all([this.#pendingDeletions.stop(), this.#scrubber.stop(), this.#repairs.stop()]);
+      await Promise.all([this.#pendingDeletions.stop(), this.#scrubber.stop(), this.#repairs.stop(), this.setAside.close()]);
       await this.inspected;
       await this.#maintenance.idle();
       // Monitor the free space until the WAL is closed, so that commits that wait for space can still complete.
@@ -447,7 +458,10 @@ export class NodeStorage implements Storage {
       pool: new BufferPool({ idleBytesMax: settings.idleBufferBytes }, io),
       indexes: new IndexCache(settings.indexCacheBytes),
       admit: (byteLength, internal, isTieredCopy) => this.#admit(byteLength, internal, isTieredCopy),
-      commit: (log, baseOffset, end, bytes) => this.#wal!.append(log, baseOffset, end, bytes),
+      commit: (log, baseOffset, end, bytes) => {
+        this.raft.storeApplied(this.#wal!);
+        this.#wal!.append(log, baseOffset, end, bytes);
+      },
       record: (write, becameDurable) => this.#record(write, becameDurable),
       unwritten: (log, byteLength, isInNetworkBuffer) => this.#writeback.unwritten(log, byteLength, isInNetworkBuffer),
       written: (byteLength, isInNetworkBuffer) => this.#writeback.written(byteLength, isInNetworkBuffer),
@@ -549,6 +563,7 @@ export class NodeStorage implements Storage {
   }
 
   #spaceChanged(): void {
+    this.setAside.setDiskFull(this.#space.isFull);
     this.#pendingDeletions.diskIsFull(this.#space.isFull || this.#isShortOfSpace);
     this.#healthChanged();
     this.#wal?.wake();

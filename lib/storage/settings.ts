@@ -11,8 +11,9 @@ export type StorageLog = (level: "info" | "warn" | "error", event: string, prope
  * - `outdated`: the directory is an old copy. It keeps all files, but gets a new id, so that its replicas count as out of sync.
  * - `wal`: the WAL is damaged. The directory gets a new id, and the logs are rebuilt from their segments.
  * - `raft`: Raft's files are damaged. The node copies the metadata again, and its replicas are not affected.
+ * - `forked`: the cluster has continued without this node's metadata. The directory gets a new id, and the node copies the metadata again.
  */
-export type DirectoryRepair = "outdated" | "wal" | "raft";
+export type DirectoryRepair = "outdated" | "wal" | "raft" | "forked";
 
 export interface StorageSettings {
   readonly nodeId: number;

@@ -330,6 +330,43 @@ export interface RaftStore {
   saveReport?(name: string, text: string, deadline: Deadline): Promise<string>;
 }
 
+/** The records from `offset` on, which a replica is about to remove. */
+export interface Removal extends TopicIdPartition {
+  readonly topic: string;
+  readonly offset: number;
+  /** Whether there is evidence that some of the records were committed, and that the partition has lost them. */
+  readonly isLoss: boolean;
+}
+
+/** A file with the records of one removal. */
+export interface SetAsideFile extends Omit<Removal, "offset"> {
+  /** Equal for files with the same batches, also on other nodes. */
+  readonly id: string;
+  readonly startOffset: number;
+  /** Offset after the last record. */
+  readonly endOffset: number;
+  readonly recordCount: number;
+  readonly createdMs: number;
+}
+
+/** The records that the replicas of this node have removed (decision 95). */
+export interface SetAside {
+  /** Whether this node has noticed that the cluster has forgotten something, and the metadata does not show that yet. */
+  readonly hasSuspicion: boolean;
+  /** Whether this node or the metadata has a suspicion. Any removal may then be a loss. */
+  readonly isLossSuspected: boolean;
+  /** The files that may have lost records. They stay until `delete` is called. */
+  readonly reported: readonly SetAsideFile[];
+  /** Copies the records to a file, which is durable when this resolves. @throws {DiskFull} only if they may be lost records. */
+  keep(removal: Removal): Promise<void>;
+  /** Reads some batches from a byte position on. Returns none at the end, and null for an unknown file. @throws {CorruptLog} */
+  read(id: string, position: number): Promise<Uint8Array | null>;
+  /** Deletes files, and returns their number. */
+  delete(isChosen: (file: SetAsideFile) => boolean): Promise<number>;
+  /** Sets `hasSuspicion`. The value is durable when this resolves. */
+  setSuspicion(hasSuspicion: boolean): Promise<void>;
+}
+
 export interface StorageHealth {
   readonly state: "ok" | "stalled" | "full" | "failed";
   /** Milliseconds since the current group commit began, or 0 if none is running. */
@@ -378,6 +415,7 @@ export interface Storage {
   /** Closes the log, renames its directory to `.deleted`, and removes it after `file.delete.delay.ms`. */
   deleteLog(id: TopicIdPartition, deadline: Deadline): Promise<void>;
   readonly raft: RaftStore;
+  readonly setAside: SetAside;
   readonly health: StorageHealth;
   onHealth(listener: (health: StorageHealth) => void): void;
   /** Tests the disk with an empty commit, and calls `done` after it. Never calls `done` if the storage has failed or is closed. */

@@ -174,6 +174,8 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["an offline replica", cluster(node(1, { offlineReplicas: DAMAGED })), ["error replicas-offline 1"]],
   ["records without an intact copy", second({ lostRecords: DAMAGED }), ["error records-damaged 2"]],
   ["records that wait for their repair", second({ unrepairedRecords: DAMAGED }), ["warning records-damaged 2"]],
+  ["records that were set aside", second({ setAside: DAMAGED }), ["error records-set-aside 2"]],
+  ["an old copy that was noticed too late", second({ oldCopyWitnesses: [3] }), ["error old-copy-used 3"]],
   ["lost partitions", second(newer({ lost: MANY })), ["error partitions-lost 3"]],
   ["leaderless partitions", second(newer({ leaderless: MANY })), ["error partitions-leaderless 3"]],
   ["replicas that are not in sync", second(newer({ underReplicated: MANY, underMinInSync: MANY })), [

@@ -115,19 +115,3 @@ test("restarts, crashes and copies of all stopped nodes are not taken for old co
   expect(await readAll(cluster)).toEqual(inEachPartition("a", "b"));
   expect(linesWith(log, OLD_COPY)).toEqual([]);
 });
-
-test("the only intact node does not follow two old copies that have started without it", async () => {
-  const log = collectLog();
-  await using cluster = await startWithOrders();
-  const copies = await Promise.all([1, 2].map((id) => cluster.copyDisk(id)));
-  await write(cluster, "only on node 3");
-  await stopAll(cluster, cluster.ids);
-  for (const putBack of copies) putBack();
-  await Promise.all([cluster.start(1), cluster.start(2)]);
-  let hasStarted = false;
-  void cluster.start(3).then(() => hasStarted = true);
-  for (const id of [1, 2]) await log.until(`node ${id} has an old copy of its data directory, so node 3 does not follow it`);
-  await write(cluster, "without node 3");
-  expect(linesWith(log, "This node was started with an old copy")).toHaveLength(2);
-  expect(hasStarted).toBe(false);
-});

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type CopyPlan, type LogView, planCopy } from "../../lib/replication/follower/copy_plan.ts";
+import { type CopyPlan, lacksCommitted, type LogView, planCopy } from "../../lib/replication/follower/copy_plan.ts";
 import type { LeaderRecords } from "../../lib/replication/messages.ts";
 import { EpochHistory } from "../../lib/storage/log/epochs.ts";
 import { batch } from "./partition_setup.ts";
@@ -33,7 +33,6 @@ const append = (at = 0): CopyPlan => ({ kind: "append", at });
 const present = (endOffset: number): CopyPlan => ({ kind: "present", endOffset });
 const differs = (epoch: number, endOffset: number): CopyPlan => ({ kind: "differs", epoch, endOffset });
 const truncate = (offset: number): CopyPlan => ({ kind: "truncate", offset });
-const keep = (offset: number): CopyPlan => ({ kind: "keep", offset });
 const reset = (offset: number): CopyPlan => ({ kind: "reset", offset });
 const AGAIN: CopyPlan = { kind: "startAgain" };
 const DAMAGED: CopyPlan = { kind: "damaged" };
@@ -84,8 +83,8 @@ const RULES: readonly (readonly [name: string, log: Log, leader: LeaderRecords, 
   ["refuses a wrong CRC", {}, from(4, 3, wrongCrc), DAMAGED],
   ["refuses an incomplete batch", {}, from(4, 3, records(3, 4).subarray(0, -1)), DAMAGED],
   ["truncates an end from before the leader's epoch there", { highWatermark: 3 }, from(3, 3, undefined, { startEpoch: 4 }), truncate(3)],
-  ["keeps a committed end that the leader lacks", { highWatermark: 4 }, from(3, 3, undefined, { startEpoch: 4 }), keep(3)],
-  ["keeps a committed record that the leader has replaced", { highWatermark: 4 }, from(2, 1, records(2, 2)), keep(2)],
+  ["truncates a committed end that the leader lacks", { highWatermark: 4 }, from(3, 3, undefined, { startEpoch: 4 }), truncate(3)],
+  ["truncates a committed record that the leader has replaced", { highWatermark: 4 }, from(2, 1, records(2, 2)), truncate(2)],
   ["truncates uncommitted records in a gap of the leader's log", { highWatermark: 3 }, from(2, 1, records(3, 6)), truncate(3)],
   ["keeps committed records in a gap of the leader's log", { highWatermark: 4 }, from(2, 1, records(3, 6)), append()],
   ["truncates a later epoch in a gap of the leader's log", { highWatermark: 4 }, from(2, 1, records(2, 6)), truncate(2)],
@@ -122,6 +121,15 @@ for (const [name, log, leader, plan, ifMayEmpty = plan] of RULES) {
     expect([planCopy(logOf(log), leader, false), planCopy(logOf(log), leader, true)]).toEqual([plan, ifMayEmpty]);
   });
 }
+
+test("lacksCommitted() is true only for a difference below the high watermark", () => {
+  const lacking = RULES.filter(([, log, leader]) => lacksCommitted(logOf(log), leader)).map(([name]) => name);
+  expect(lacking).toEqual([
+    "truncates a later epoch before the leader's log start",
+    "truncates a committed end that the leader lacks",
+    "truncates a committed record that the leader has replaced",
+  ]);
+});
 
 const COMPACTED: Log = { isCompacted: true, highWatermark: 4 };
 /** The latest unclean election began epoch 4. The columns are those of `RULES`. */

@@ -296,6 +296,7 @@ export class MemoryStorage {
   readonly deleted: string[] = [];
   deleteError: Error | null = null;
   readonly backpressure = { paused: false, onChange() {} };
+  readonly setAside = { isLossSuspected: false, keep: () => Promise.resolve() };
 
   logs(): Iterable<MemoryLog> {
     return this.byId.values();

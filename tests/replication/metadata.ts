@@ -27,6 +27,8 @@ export function metadataImage(
     topics: new Map(topics.map((topic) => [topic.name, topic])),
     topicById: (id) => topics.find((topic) => topic.topicId === id) ?? null,
     deletedTopics: new Set(deletedTopics),
+    terms: [],
+    oldCopyWitnesses: new Set(),
     leaving: new Set(),
     pinned: new Set(),
     configs: () => new Map(),

@@ -30,6 +30,7 @@ import {
 } from "./facts.ts";
 import { idleTransactions } from "./idle_transactions.ts";
 import { queueFacts } from "./queues.ts";
+import { setAsideFacts } from "./set_aside.ts";
 import { settingFacts } from "./setting_facts.ts";
 
 export interface BrokerParts {
@@ -83,6 +84,7 @@ export class BrokerFactsReader {
       offlineReplicas: offlineReplicas(services),
       lostRecords: damagedRecords(services, "lost"),
       unrepairedRecords: damagedRecords(services, "waiting"),
+      ...setAsideFacts(services),
       unloadableGroups: problemsIn(OFFSETS_TOPIC, groups.stats().loadFailures),
       unloadableTransactions: problemsIn(TRANSACTIONS_TOPIC, transactions.stats().loadFailures),
       transactions: { idle: idleFacts(services), ...coordinatedTransactions(services) },

@@ -83,6 +83,10 @@ export interface BrokerFacts {
   /** Damaged records of which no replica has a copy, and those whose repair has failed for another reason. */
   readonly lostRecords: Sample<PartitionProblem>;
   readonly unrepairedRecords: Sample<PartitionProblem>;
+  /** The records that this node has set aside. The cause names their offsets. Older versions leave it out. */
+  readonly setAside?: Sample<PartitionProblem>;
+  /** Nodes that have noticed an old copy too late, as far as this node knows. Older versions leave it out. */
+  readonly oldCopyWitnesses?: readonly number[];
   readonly unloadableGroups: Sample<PartitionProblem>;
   readonly unloadableTransactions: Sample<PartitionProblem>;
   readonly transactions: TransactionFacts;

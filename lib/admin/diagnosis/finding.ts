@@ -30,6 +30,8 @@ export const FINDING_IDS = [
   "address-unreachable",
   "replicas-offline",
   "records-damaged",
+  "old-copy-used",
+  "records-set-aside",
   "partitions-lost",
   "partitions-leaderless",
   "partitions-under-min-isr",

@@ -8,6 +8,7 @@ import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataF
 import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, RESTORING, sampleOf } from "./facts.ts";
 import { type Finding, type Fix, fix, nodesText, ordered, sampleText } from "./finding.ts";
 import { queueFindings } from "./queues.ts";
+import { setAsideFindings } from "./set_aside.ts";
 
 /** Smallest difference between two clocks that is reported. Synchronized clocks differ by milliseconds. */
 const CLOCK_DIFFERENCE_MS = 2_000;
@@ -40,7 +41,7 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
   return ordered([
     ...[missingNodes, startingNodes, connections, largePackets, controller, clocks, partitions, internalTopics, transactions]
       .flatMap((rule) => [...rule(cluster)]),
-    ...[retention, singleReplicas, throttles, protections, faults, bucketFindings].flatMap((rule) => [...rule(cluster)]),
+    ...[retention, singleReplicas, throttles, protections, faults, bucketFindings, setAsideFindings].flatMap((rule) => [...rule(cluster)]),
     ...[availability, diskState, diskLimits, damage, certificates, queueFindings].flatMap((rule) =>
       brokers.flatMap((broker) => [...rule(broker, cluster)])
     ),

@@ -43,6 +43,7 @@ import { quotaRoutes } from "./routes/quotas.ts";
 import { quorumRoutes } from "./routes/quorum.ts";
 import { recordRoutes } from "./routes/records.ts";
 import { scanRoute, searchRoutes } from "./routes/search.ts";
+import { setAsideParts, setAsideRoutes } from "./routes/set_aside.ts";
 import { registrationRoutes, subjectRoutes } from "./routes/subjects.ts";
 import { topicRoutes } from "./routes/topics.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
@@ -98,6 +99,7 @@ export function v1App(context: AdminContext): App {
   removalRoutes(api, context.services);
   diagnosisRoutes(api, context);
   verificationRoutes(api, context);
+  setAsideRoutes(api, context.history);
   bucketRoutes(api, context);
   leaderRoutes(api, context);
   logRoutes(api, context);
@@ -156,6 +158,7 @@ export function forwardedApp(history: History, logs: AdminContext["logs"]): App 
   }
   logRoutes(api, { services, logs });
   faultParts(api, history);
+  setAsideParts(api, history);
   peerSessionRoutes(api.app, services);
   const registry = forwardedRegistryApp(services);
   api.app.all(`${REGISTRY_PREFIX}/*`, ({ req, env }) => registry.fetch(req.raw, env as RequestEnv));

@@ -8,7 +8,9 @@ import { CommandFailed } from "../framework/exit.ts";
 
 const STRICT = { fatal: true, ignoreBOM: true } as const;
 
-export function jsonLine({ topic, partition, offset, timestamp, key, value, headers }: IncomingRecord): string {
+export function jsonLine(
+  { topic, partition, offset, timestamp, key, value, headers }: Omit<IncomingRecord, "timestampType" | "leaderEpoch">,
+): string {
   const decoder = new TextDecoder("utf-8", STRICT);
   return JSON.stringify({
     topic,

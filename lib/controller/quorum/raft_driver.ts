@@ -4,7 +4,7 @@
  *
  * Only one disk write runs at a time. If the outcome of a write is unknown, the node stops.
  */
-import { EXIT_DATA, EXIT_SOFTWARE, invariant } from "../../io/mod.ts";
+import { EXIT_SOFTWARE, invariant } from "../../io/mod.ts";
 import type { Deadline } from "../../io/deadline.ts";
 import type { Io, Timer } from "../../io/io.ts";
 import {
@@ -51,6 +51,8 @@ export interface Peers {
 export interface RaftHost {
   /** Applies committed entries that are durable on this node. Each entry is passed exactly once, in log order. */
   apply(entries: readonly Entry[]): void;
+  /** While this is true, the host handles `CommittedEntryLost`. */
+  readonly isStarting?: boolean;
   /** Replaces the state with a snapshot from another node. */
   install(meta: SnapshotMeta, data: Uint8Array): void;
   /** Called when the role, the term or the leader has changed. */
@@ -77,9 +79,7 @@ export const defaultRaftDriverSettings: RaftDriverSettings = {
   snapshotBytes: 8 << 20,
 };
 
-const OTHERS_FORGOT = "The other nodes were probably started with old copies of their data directories, and only this node has the " +
-  'later records. To go back to its data, stop all nodes and run "barnabas cluster rescue" here. To give that data up, start this node ' +
-  "with an empty directory";
+const OTHERS_FORGOT = "The other nodes have continued with an old copy of a disk. Start this node again, and it follows them";
 
 /** Data for the next write. The driver alternates between two instances: it fills one while it writes the other. */
 class PendingWrite {
@@ -319,7 +319,7 @@ export class RaftDriver {
     const error = cause instanceof Error ? cause : new Error(String(cause));
     this.#host.failed(error);
     const why = `Cannot continue the metadata log: ${error.message}`;
-    if (error instanceof CommittedEntryLost) this.#io.fatal(EXIT_DATA, `${why}. ${OTHERS_FORGOT}`);
-    else this.#io.fatal(EXIT_SOFTWARE, why);
+    if (!(error instanceof CommittedEntryLost)) this.#io.fatal(EXIT_SOFTWARE, why);
+    else if (this.#host.isStarting !== true) this.#io.fatal(EXIT_SOFTWARE, `${why}. ${OTHERS_FORGOT}`);
   }
 }

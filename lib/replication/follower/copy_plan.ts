@@ -2,7 +2,7 @@
  * Compares a follower's log with the records from the partition's leader, and decides what the follower does with them. Does no I/O and
  * changes nothing. Sources: KIP-101, KIP-279 (comparing logs by leader epochs), Raft's thesis 3.5 (log matching).
  */
-import { baseOffsetOf, batchSize, hasValidCrc, lastOffsetOf, leaderEpochOf, wholeBatchAt } from "../../protocol/mod.ts";
+import { baseOffsetOf, batchSize, forEachBatch, hasValidCrc, lastOffsetOf, leaderEpochOf, wholeBatchAt } from "../../protocol/mod.ts";
 import type { PartitionLog } from "../../storage/types.ts";
 import type { LeaderRecords } from "../messages.ts";
 
@@ -36,8 +36,6 @@ type CopyAction =
   | { readonly kind: "reset"; readonly offset: number }
   /** Empty the log and continue at offset 0. */
   | { readonly kind: "startAgain" }
-  /** The leader lacks committed records from `offset` on without an unclean election, for example because of an old disk. Keep them. */
-  | { readonly kind: "keep"; readonly offset: number }
   /** The leader's records are incomplete or have a wrong CRC. */
   | { readonly kind: "damaged" };
 
@@ -54,22 +52,34 @@ const DAMAGED: CopyAction = { kind: "damaged" };
  * @param uncleanEpoch the leader epoch that began with the partition's latest unclean election. 0 if there was none.
  */
 export function planCopy(log: LogView, leader: LeaderRecords, mayEmpty: boolean, uncleanEpoch = 0): CopyPlan {
-  // Only an unclean election after the last local record can have given up committed records.
-  const keptEnd = log.latestEpoch >= uncleanEpoch ? log.highWatermark : 0;
-  if (leader.startOffset < keptEnd && endsBeforeEpoch(log, leader.startEpoch ?? -1)) return { kind: "keep", offset: leader.startOffset };
   if (mayEmpty && (mustStartAgain(log, leader) || isOutdatedByElection(log, leader, uncleanEpoch))) return START_AGAIN;
   const difference = differenceBefore(log, leader);
   if (difference !== null) return difference;
-  const action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty, keptEnd) : DAMAGED;
+  const action = areIntact(leader.records) ? compareRecords(log, leader, mayEmpty) : DAMAGED;
   if (!isEmpty(log)) return action;
   // The log's deleted records are from a later epoch, so an unclean election has lost them. The log could not store the earlier epoch.
   if (mayEmpty && action.kind === "append" && leaderEpochOf(leader.records, action.at) < log.latestEpoch) return START_AGAIN;
   return { ...action, purgeOffset: leader.purgeOffset ?? 0 };
 }
 
+/** Returns whether an unclean election has happened since the log has last matched that of a leader. */
+export const precedesElection = (log: LogView, uncleanEpoch: number): boolean => Math.max(log.uncleanEpoch, log.latestEpoch) < uncleanEpoch;
+
+/** Returns whether the leader certainly lacks records below the local high watermark, for example because of an old disk. */
+export function lacksCommitted(log: LogView, { startOffset, startEpoch = -1, records }: LeaderRecords): boolean {
+  let isLacking = startOffset < log.highWatermark && endsBeforeEpoch(log, startEpoch);
+  forEachBatch(records, (at) => {
+    const [offset, epoch] = [baseOffsetOf(records, at), leaderEpochOf(records, at)];
+    // A compacted log may merely lack the batch, and does not know its epoch then.
+    const differs = log.isCompacted ? endsBeforeEpoch(log, epoch) : log.epochAt(offset) !== epoch;
+    isLacking ||= differs && offset >= log.logStartOffset && offset < log.highWatermark;
+  });
+  return isLacking;
+}
+
 /** Returns whether the log is from before the latest unclean election, and leader epochs cannot show that it matches (decision 34). */
 function isOutdatedByElection(log: LogView, { startOffset, logStartOffset }: LeaderRecords, uncleanEpoch: number): boolean {
-  if (log.uncleanEpoch >= uncleanEpoch || log.latestEpoch >= uncleanEpoch) return false;
+  if (!precedesElection(log, uncleanEpoch)) return false;
   // Only one of the two logs may have removed an old value, because of a newer record that the election has lost.
   if (log.isCompacted && !isEmpty(log)) return true;
   // The leader has deleted all records that the logs might have in common. The local ones may have left other epochs and producer states.
@@ -110,16 +120,8 @@ function differenceBefore(log: LogView, { startOffset, previousEpoch, logStartOf
   return { kind: "differs", epoch: leaderEpoch, endOffset: Math.min(endOffset, startOffset, logEndOffset) };
 }
 
-/**
- * Compares the logs from `startOffset` on, and returns the action for the first batch that the local log does not have.
- * @param keptEnd end of the committed records that the leader must have.
- */
-function compareRecords(
-  log: LogView,
-  { startOffset, startEpoch = -1, records }: LeaderRecords,
-  mayEmpty: boolean,
-  keptEnd: number,
-): CopyAction {
+/** Compares the logs from `startOffset` on, and returns the action for the first batch that the local log does not have. */
+function compareRecords(log: LogView, { startOffset, startEpoch = -1, records }: LeaderRecords, mayEmpty: boolean): CopyAction {
   const { logEndOffset, highWatermark } = log;
   // The leader may have no batch to compare at `startOffset`, because its log ends there or was compacted. After an unclean election,
   // the local records there may even be below the high watermark.
@@ -134,11 +136,7 @@ function compareRecords(
     const endsInGap = endOffset < logEndOffset && baseOffset >= logEndOffset;
     if (endsInGap && !mayKeepEnd(log, leaderEpochOf(records, at), mayEmpty)) return { kind: "truncate", offset: endOffset };
     if (baseOffset >= logEndOffset) return at === 0 ? APPEND_ALL : { kind: "append", at };
-    if (lastOffsetOf(records, at) >= logEndOffset || !hasBatch(log, records, at)) {
-      // A compacted log may merely lack the batch, and does not know its epoch then.
-      const isReplaced = baseOffset >= log.logStartOffset && baseOffset < keptEnd && !log.isCompacted;
-      return { kind: isReplaced ? "keep" : "truncate", offset: baseOffset };
-    }
+    if (lastOffsetOf(records, at) >= logEndOffset || !hasBatch(log, records, at)) return { kind: "truncate", offset: baseOffset };
     endOffset = lastOffsetOf(records, at) + 1;
   }
   return { kind: "present", endOffset };

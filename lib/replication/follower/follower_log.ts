@@ -1,19 +1,23 @@
 /**
- * Writes the records that a follower receives from the partition's leader into its log. If the two logs differ, removes the follower's
- * records from the first difference on. `copy_plan.ts` makes these decisions, and this file carries them out.
+ * Writes the records that a follower receives from the partition's leader into its log. If the two logs differ, sets aside and
+ * removes the follower's records from the first difference on. `copy_plan.ts` makes these decisions, and this file carries them out.
  */
 import type { BufferRef, Io } from "../../io/mod.ts";
-import type { PartitionLog } from "../../storage/types.ts";
+import type { PartitionLog, SetAside } from "../../storage/types.ts";
 import { logOf } from "../../telemetry/mod.ts";
-import { planCopy } from "./copy_plan.ts";
+import { lacksCommitted, planCopy, precedesElection } from "./copy_plan.ts";
 import { appendRefusal } from "../errors.ts";
 import type { CopyResult, LeaderRecords } from "../messages.ts";
 
 const BUSY: CopyResult = { result: "busy", endOffset: -1, epoch: -1 };
 const FAILED: CopyResult = { result: "failed", endOffset: -1, epoch: -1 };
 const CHANGE_MS = 30_000;
-const LEADER_LACKS_RECORDS = "The leader of a partition lacks committed records. This replica keeps them and stays out of sync. " +
-  "To give them up, save what you need from its segments, and start this node with an empty data directory";
+/** The line in the application log for each way to remove records. */
+const EVENTS = {
+  truncate: "Removing records that the partition's new leader does not have",
+  reset: "Copying a partition again from its start, because the leader has deleted the next records",
+  startAgain: "Copying a partition again from its start, because the local log does not fit the log of the new leader",
+} as const;
 const log = logOf("replication");
 
 export class FollowerLog {
@@ -25,14 +29,14 @@ export class FollowerLog {
   #isChanging = false;
   /** Whether the last attempt to truncate or empty the log failed. Cleared once the failure has been reported to the leader. */
   #hasFailed = false;
-  /** Whether this log has reported that its leader lacks committed records. */
-  #hasKeptCommitted = false;
+  readonly #setAside: SetAside | null;
   readonly #onChanged: () => void;
   /** Pending deletion of records at the beginning of the log. Null if there is none. */
   #deletion: Promise<void> | null = null;
 
   /** @param onChanged called after each attempt to truncate or empty the log, even a failed one. `isChanging` is false by then. */
-  constructor(io: Io, log: PartitionLog, onChanged: () => void, topic = "") {
+  constructor(io: Io, log: PartitionLog, onChanged: () => void, topic = "", setAside: SetAside | null = null) {
+    this.#setAside = setAside;
     this.#topic = topic;
     this.#io = io;
     this.#log = log;
@@ -96,16 +100,17 @@ export class FollowerLog {
         return { result: "copied", endOffset: plan.endOffset, epoch: -1 };
       case "differs":
         return { result: "differs", endOffset: plan.endOffset, epoch: plan.epoch };
-      case "truncate":
-        return this.#truncateTo(plan.offset);
-      case "reset":
-        return this.#resetTo(plan.offset);
-      case "startAgain":
-        return this.#startAgain();
-      case "keep":
-        return this.#keepCommitted(plan.offset);
       case "damaged":
         return this.#refuseDamaged();
+      default: {
+        const isLoss = precedesElection(this.#log, uncleanEpoch) || lacksCommitted(this.#log, leader);
+        const mayBeLoss = isLoss || this.#setAside?.isLossSuspected === true;
+        // Compaction may have removed older values because of the lost records (decision 34).
+        const startsAgain = plan.kind === "startAgain" || plan.kind === "truncate" && mayBeLoss && mayEmpty && this.#log.isCompacted;
+        // A truncation to the log start would keep the transactions that are open there.
+        if (startsAgain) return this.#remove("startAgain", 0, isLoss, 0);
+        return this.#remove(plan.kind, plan.offset, isLoss, plan.kind === "reset" && mayBeLoss ? 0 : plan.offset);
+      }
     }
   }
 
@@ -130,38 +135,6 @@ export class FollowerLog {
     return { result: "copied", endOffset: this.#log.logEndOffset, epoch: -1 };
   }
 
-  #truncateTo(offset: number): CopyResult {
-    return this.#change(
-      "Removing records that the partition's new leader does not have",
-      offset,
-      () => this.#log.truncateTo(offset, this.#io.deadlines.in("replica.truncate", CHANGE_MS)),
-    );
-  }
-
-  #resetTo(offset: number): CopyResult {
-    return this.#change(
-      "Copying a partition again from its start, because the leader has deleted the next records",
-      offset,
-      () => this.#log.resetTo(offset, this.#io.deadlines.in("replica.restart", CHANGE_MS)),
-    );
-  }
-
-  /** Empties the log. Truncates to 0, because a truncation to the log start would keep the transactions that are open there. */
-  #startAgain(): CopyResult {
-    return this.#change(
-      "Copying a partition again from its start, because the local log does not fit the log of the new leader",
-      0,
-      () => this.#log.truncateTo(0, this.#io.deadlines.in("replica.truncate", CHANGE_MS)),
-    );
-  }
-
-  #keepCommitted(offset: number): CopyResult {
-    const { topicId, partition, highWatermark } = this.#log;
-    if (!this.#hasKeptCommitted) log("error", LEADER_LACKS_RECORDS, { topic: this.#topic, topicId, partition, offset, highWatermark });
-    this.#hasKeptCommitted = true;
-    return FAILED;
-  }
-
   #refuseDamaged(): CopyResult {
     const { topicId, partition, logEndOffset } = this.#log;
     log("error", "Received damaged records from the leader of a partition. The leader sends them again", {
@@ -172,10 +145,16 @@ export class FollowerLog {
     return BUSY;
   }
 
-  #change(event: string, offset: number, change: () => Promise<void>): CopyResult {
+  /** @param keptFrom first offset of the records that are set aside before. */
+  #remove(kind: keyof typeof EVENTS, offset: number, isLoss: boolean, keptFrom: number): CopyResult {
     const { topicId, partition, logEndOffset, highWatermark } = this.#log;
     const properties = { topic: this.#topic, topicId, partition, offset, logEndOffset, highWatermark };
-    log(offset < highWatermark ? "warn" : "info", event, properties);
+    log(offset < highWatermark ? "warn" : "info", EVENTS[kind], properties);
+    const change = async (): Promise<void> => {
+      if (this.#setAside !== null) await this.#setAside.keep({ topic: this.#topic, topicId, partition, offset: keptFrom, isLoss });
+      const deadline = this.#io.deadlines.in(`replica.${kind}`, CHANGE_MS);
+      await (kind === "reset" ? this.#log.resetTo(offset, deadline) : this.#log.truncateTo(offset, deadline));
+    };
     this.#isChanging = true;
     change().catch((error: unknown) => {
       this.#hasFailed = true;

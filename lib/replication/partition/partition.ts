@@ -19,6 +19,7 @@ import type {
   EpochEnd,
   LogRead,
   PartitionLog,
+  SetAside,
   TimestampOffset,
   TransactionMarker,
 } from "../../storage/types.ts";
@@ -131,6 +132,7 @@ export class LocalPartition implements Partition {
     listener: ReplicationListener | null = null,
     firstLedEpoch = 0,
     remoteLogs: () => RemoteLogs | null = () => null,
+    setAside: SetAside | null = null,
   ) {
     this.#io = io;
     this.firstBatches = new FirstBatches(io.clock);
@@ -145,7 +147,7 @@ export class LocalPartition implements Partition {
     this.#deletions = new Deletions(io.deadlines, () => this.isLeader ? [...this.#state.awaitedFollowers, ...this.#image.elr] : null);
     this.#state = new PartitionState(nodeId, log.highWatermark, settings.minInsyncReplicas, firstLedEpoch);
     this.#readableBytes = new ReadableBytes(this.highWatermark, this.lastStableOffset);
-    this.#followerLog = new FollowerLog(io, log, () => this.#truncated(), topic);
+    this.#followerLog = new FollowerLog(io, log, () => this.#truncated(), topic, setAside);
     this.#tombstones = new TombstoneRetention(log, settings.log);
     this.#listener = listener;
     this.#image = state;

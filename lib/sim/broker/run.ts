@@ -35,6 +35,7 @@ import { BALANCER, isBalanced } from "../cluster/load_balancer.ts";
 import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
 import { withOutdatedReads, withUnconfirmedDeletions } from "../cluster/outdated_reads.ts";
 import type { Isolation } from "../cluster/replica_records.ts";
+import { destroyedRecords, lossFindings } from "../cluster/set_aside.ts";
 import { withUncleanElections } from "../cluster/unclean_elections.ts";
 import { applyVoterFault } from "../cluster/voters.ts";
 import { heldForClients } from "./resource_leak_check.ts";
@@ -157,6 +158,7 @@ export class BrokerRun {
     this.#restart();
     this.#compareNodes();
     this.#finish("second");
+    this.#checkSetAside();
     this.#close();
   }
 
@@ -257,6 +259,19 @@ export class BrokerRun {
     this.#equalAt = Math.min(this.#equalAt, this.#world.now);
     const comparison = this.#started(checks.compareReplicas(this.#nodes.running, withUncleanElections(this.#history), isolation));
     this.#until("Comparing all replicas", FINAL_READ_MS_MAX, () => comparison.isDone);
+  }
+
+  /** Checks that unclean elections have destroyed no record, and that `doctor` reports no loss in a run that cannot have one. */
+  #checkSetAside(): void {
+    const { running } = this.#nodes;
+    if (this.#isUnclean) {
+      const check = this.#started(
+        destroyedRecords(running, this.#history).then(([problem]) => void (problem && this.#world.fail(problem))),
+      );
+      return this.#until("Reading the set-aside records", FINAL_READ_MS_MAX, () => check.isDone);
+    }
+    const [finding] = this.#plan.faults.some(({ kind }) => kind === "oldCopy") ? [] : lossFindings(running);
+    if (finding !== undefined) this.#world.fail(`false-alarm: ${finding.problem}`);
   }
 
   /** Ends the broker in a random way and waits for the restart. All acknowledged data must remain. */

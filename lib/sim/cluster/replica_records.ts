@@ -92,7 +92,7 @@ const comparable = (latest: ReadonlyMap<string, DecodedRecord>): Buffer =>
 const waitForSync = ({ services: { io } }: RunningNode): Promise<void> => new Promise((resolve) => io.timers.after(1, resolve));
 
 /** Reads all committed batches of a replica from `from` on. */
-async function batchesOf({ node, log }: Replica, from: number): Promise<readonly Uint8Array[]> {
+export async function batchesOf({ node, log }: Replica, from: number): Promise<readonly Uint8Array[]> {
   const batches: Uint8Array[] = [];
   for (let next = from; next < log.highWatermark;) {
     const read = await log.readFromDisk(next, READ_BYTES, node.services.io.deadlines.in("compare replicas", READ_MS));

@@ -87,6 +87,8 @@ export class Topics {
       topics: new Map(images.map((topic) => [topic.name, topic])),
       topicById: (id) => images.find((topic) => topic.topicId === id) ?? null,
       deletedTopics: this.#deleted,
+      terms: [],
+      oldCopyWitnesses: new Set(),
       leaving: new Set(),
       pinned: new Set(),
       configs: () => new Map(),

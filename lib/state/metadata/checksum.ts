@@ -20,6 +20,7 @@ export function stateChecksum(state: MetadataState): number {
   for (const broker of state.brokers.values()) sum = (sum + hashOnce(broker, brokerParts)) % MODULUS;
   if (state.bucket !== null) sum = (sum + hashOf(bucketParts(state.bucket))) % MODULUS;
   for (const id of state.leaving) sum = (sum + hashOf(["leaving", id])) % MODULUS;
+  for (const id of state.oldCopyWitnesses) sum = (sum + hashOf(["witness", id])) % MODULUS;
   for (const topicId of state.pinned) sum = (sum + hashOf(["pinned", topicId])) % MODULUS;
   for (const topic of state.topics.values()) sum = (sum + hashOnce(topic, topicParts)) % MODULUS;
   for (const record of state.access.records.values()) sum = (sum + hashOnce(record, accessParts)) % MODULUS;

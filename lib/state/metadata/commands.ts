@@ -208,6 +208,8 @@ type Command =
   | { readonly kind: "raiseVersionLevel"; readonly level: number }
   /** Adds or removes a voter by hand. With `isRetry`, a change that was already made counts as a success. */
   | ({ readonly kind: "changeVoter" } & VoterToChange)
+  /** Adds nodes to `MetadataImage.oldCopyWitnesses`, or removes them. */
+  | { readonly kind: "setOldCopyWitnesses"; readonly ids: readonly NodeId[]; readonly isAdded: boolean }
   | { readonly kind: "checkState" }
   | { readonly kind: "reportState"; readonly id: NodeId; readonly index: number; readonly checksum: number };
 
@@ -244,6 +246,7 @@ export interface MetadataReplies {
   changeBucket: null;
   finishRestoreStep: null;
   changeTiers: null;
+  setOldCopyWitnesses: null;
   checkState: null;
   reportState: null;
 }

@@ -118,6 +118,12 @@ export interface BucketImage {
   readonly neededManifest: number;
 }
 
+/** Maximum length of `MetadataImage.terms`. The list must fit into the handshake between nodes. */
+export const TERMS_MAX = 64;
+
+/** The first entry of a Raft term. The random `id` tells two leaders apart that have used the same term (decision 95). */
+export type TermStart = Readonly<Record<"index" | "term" | "id" | "wallMs", number>>;
+
 /** Types of resources with settings. A broker resource with an empty name holds the defaults for all brokers. */
 export type ConfigResourceType = "topic" | "broker" | "group" | "client-metrics";
 
@@ -147,6 +153,10 @@ export interface MetadataImage {
   /** Null if the cluster has never used one. */
   readonly bucket: BucketImage | null;
   readonly partitionCount: number;
+  /** The latest Raft terms, oldest first. Empty below version level 6. */
+  readonly terms: readonly TermStart[];
+  /** Nodes that have noticed too late that the cluster has continued with an old copy of a disk, until an operator confirms the loss. */
+  readonly oldCopyWitnesses: ReadonlySet<NodeId>;
 }
 
 /** The changes made by one Raft entry. */

@@ -96,6 +96,10 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
         return finishRestoreStep(state, command);
       case "changeTiers":
         return changeTiers(state, command.changes);
+      case "setOldCopyWitnesses": {
+        const others = [...state.oldCopyWitnesses].filter((id) => !command.ids.includes(id));
+        return { records: [{ type: "oldCopyWitnessed", ids: command.isAdded ? [...others, ...command.ids] : others }], reply: null };
+      }
       case "checkState":
         return { records: [{ type: "stateCheckRequested" }], reply: null };
       case "reportState":

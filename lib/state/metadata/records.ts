@@ -31,6 +31,7 @@ import type {
   NodeImage,
   PartitionImage,
   PartitionTier,
+  TermStart,
   TopicImage,
   TopicRestore,
 } from "./image.ts";
@@ -70,6 +71,9 @@ export type MetadataRecord =
   | { readonly type: "producerIdsReserved"; readonly next: ProducerId }
   /** Sets the level of a feature. Level 0 disables the feature. */
   | { readonly type: "featureSet"; readonly feature: string; readonly level: number }
+  | { readonly type: "termBegun"; readonly start: TermStart }
+  /** The new value of `MetadataImage.oldCopyWitnesses`. */
+  | { readonly type: "oldCopyWitnessed"; readonly ids: readonly NodeId[] }
   /** Requests a checksum of the state from each node. See `controller/quorum/state_check.ts`. */
   | { readonly type: "stateCheckRequested" }
   /** Checksum of a node's state after the entry `index`. */
@@ -241,6 +245,18 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
     schema.featureSet,
     ({ feature, level }) => ({ feature, level }),
     ({ feature, level }) => ({ type: "featureSet", feature, level }),
+  ),
+  termBegun: codec<"termBegun", Infer<typeof schema.termBegun>, Draft<typeof schema.termBegun>>(
+    28,
+    schema.termBegun,
+    ({ start }) => start,
+    (start) => ({ type: "termBegun", start }),
+  ),
+  oldCopyWitnessed: codec<"oldCopyWitnessed", Infer<typeof schema.oldCopyWitnessed>, Draft<typeof schema.oldCopyWitnessed>>(
+    29,
+    schema.oldCopyWitnessed,
+    ({ ids }) => ({ ids }),
+    ({ ids }) => ({ type: "oldCopyWitnessed", ids: ids.map(nodeId) }),
   ),
   stateCheckRequested: codec<"stateCheckRequested", Infer<typeof schema.stateCheckRequested>, Draft<typeof schema.stateCheckRequested>>(
     11,

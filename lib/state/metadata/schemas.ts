@@ -98,6 +98,10 @@ export const configsChanged = message({
 
 export const producerIdsReserved = message({ name: "ProducerIdsReserved", ...stored, fields: { next: int64 } });
 
+export const termBegun = message({ name: "TermBegun", ...stored, fields: { index: int64, term: int64, id: int64, wallMs: int64 } });
+
+export const oldCopyWitnessed = message({ name: "OldCopyWitnessed", ...stored, fields: { ids: array(int32) } });
+
 export const stateCheckRequested = message({ name: "StateCheckRequested", ...stored, fields: {} });
 
 export const stateReported = message({ name: "StateReported", ...stored, fields: { id: int32, index: int64, checksum: int64 } });

@@ -26,6 +26,8 @@ export function decodeSnapshot(bytes: Uint8Array, index: number): MetadataState 
 function* records(state: MetadataState): Iterable<MetadataRecord> {
   if (state.clusterId !== ZERO_UUID) yield { type: "clusterCreated", clusterId: state.clusterId };
   for (const [feature, level] of [...state.features].sort(byKey)) yield { type: "featureSet", feature, level };
+  for (const start of state.terms) yield { type: "termBegun", start };
+  if (state.oldCopyWitnesses.size > 0) yield { type: "oldCopyWitnessed", ids: [...state.oldCopyWitnesses] };
   if (state.originId !== ZERO_UUID) {
     yield { type: "nodeListCreated", originId: state.originId };
     // Keeps the counters that removed nodes have raised. If this node still exists, the next records add it again.

@@ -14,9 +14,11 @@ import type {
   MetadataImage,
   NodeImage,
   PartitionImage,
+  TermStart,
   TopicImage,
   TopicRestore,
 } from "./image.ts";
+import { TERMS_MAX } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 
 /**
@@ -27,6 +29,8 @@ const NO_CONFIGS: ReadonlyMap<string, string> = new Map();
 
 export class MetadataState implements MetadataImage {
   index = 0;
+  terms: readonly TermStart[] = [];
+  oldCopyWitnesses: ReadonlySet<NodeId> = new Set();
   #clusterId: Uuid = ZERO_UUID;
   #originId: Uuid = ZERO_UUID;
   #nodes = new Map<NodeId, NodeImage>();
@@ -179,6 +183,12 @@ export class MetadataState implements MetadataImage {
       case "quotaChanged":
       case "firstUserCreated":
         return this.#access.replay(record);
+      case "termBegun":
+        this.terms = [...this.terms, record.start].slice(-TERMS_MAX);
+        return;
+      case "oldCopyWitnessed":
+        this.oldCopyWitnesses = new Set(record.ids);
+        return;
       case "stateCheckRequested":
       case "stateReported":
         return; // These records do not change the state.
@@ -194,6 +204,8 @@ export class MetadataState implements MetadataImage {
   clone(): MetadataState {
     const copy = new MetadataState();
     copy.index = this.index;
+    copy.terms = this.terms;
+    copy.oldCopyWitnesses = this.oldCopyWitnesses;
     copy.#clusterId = this.#clusterId;
     copy.#originId = this.#originId;
     copy.#nodes = new Map(this.#nodes);

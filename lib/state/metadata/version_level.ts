@@ -32,7 +32,7 @@ const LEVELS = [
   { lastRecordId: 24, peerVersion: 7 },
   { lastRecordId: 26, peerVersion: 8 },
   { lastRecordId: 27, peerVersion: 9 },
-  { lastRecordId: 27, peerVersion: 10 },
+  { lastRecordId: 29, peerVersion: 10 },
 ] as const;
 
 /** The highest level that this version supports. */

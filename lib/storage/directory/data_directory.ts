@@ -15,7 +15,12 @@ export const LOCK_FILE = "lock";
 /** Folder for the files that the latest repair has set aside. The node never reads them. */
 export const DAMAGED_FOLDER = "damaged";
 
-const SET_ASIDE: Readonly<Record<DirectoryRepair, readonly string[]>> = { outdated: [], wal: ["wal", MANIFEST_FILE], raft: ["raft"] };
+const SET_ASIDE: Readonly<Record<DirectoryRepair, readonly string[]>> = {
+  outdated: [],
+  wal: ["wal", MANIFEST_FILE],
+  raft: ["raft"],
+  forked: ["raft"],
+};
 
 export interface DirectoryMeta {
   readonly formatVersion: number;

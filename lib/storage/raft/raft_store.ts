@@ -11,6 +11,7 @@ import { EntryGap, RaftImage } from "./raft_image.ts";
 import type { RaftStore } from "../types.ts";
 import { areValidEntries, EntryBuffer, forEachEntry, type RaftWalEntry } from "../wal/entry.ts";
 import type { GroupCommit } from "../wal/group_commit.ts";
+import type { Wal } from "../wal/wal.ts";
 
 const STATE_FILE = "state";
 const SNAPSHOT_FILE = "snapshot";
@@ -29,6 +30,8 @@ type WalRecorder = (write: (group: GroupCommit) => void, becameDurable: () => vo
  * Raft's storage. Also keeps the durable entries in memory for checkpoints. The entry objects are shared with the Raft core, not copied.
  */
 export class StoredRaft implements RaftStore {
+  /** Index of the last entry that the node has applied. Stays 0 on a single node. See `storeApplied`. */
+  appliedIndex = 0;
   readonly #io: Io;
   readonly #directory: string;
   #record: WalRecorder | null = null;
@@ -63,8 +66,9 @@ export class StoredRaft implements RaftStore {
     return this.#recovered;
   }
 
-  async persist(hardState: HardState | null, entries: readonly Entry[], deadline: Deadline): Promise<void> {
-    if (hardState === null && entries.length === 0) return;
+  async persist(given: HardState | null, entries: readonly Entry[], deadline: Deadline): Promise<void> {
+    if (given === null && entries.length === 0) return;
+    const hardState = given !== null && given.commit < this.appliedIndex ? { ...given, commit: this.appliedIndex } : given;
     const { snapshotIndex: index, snapshotTerm: term } = this.#given;
     // After a snapshot that conflicts with the log, first write a placeholder for the snapshot's last entry. During WAL replay, the
     // placeholder deletes all earlier written entries from its index on.
@@ -88,6 +92,19 @@ export class StoredRaft implements RaftStore {
         cause: error,
       });
     }
+  }
+
+  /**
+   * Adds the commit index to the next group commit, unless it is stored. Call this before each append. After a crash, the node then knows
+   * that the metadata under which it has written records was committed (decision 95). Raft itself stores the index only with later entries.
+   */
+  storeApplied(wal: Pick<Wal, "recordUrgent">): void {
+    const before = this.#given.hardState;
+    if (before === null || before.commit >= this.appliedIndex) return;
+    const hardState = { ...before, commit: this.appliedIndex };
+    this.#take(this.#given, hardState, []);
+    // A failure of the WAL also fails the append.
+    wal.recordUrgent(({ entries }) => entries.hardState(hardState), (error) => error === null && this.#take(this.#durable, hardState, []));
   }
 
   async saveSnapshot(meta: SnapshotMeta, data: Uint8Array, deadline: Deadline): Promise<void> {
@@ -204,6 +221,14 @@ export class StoredRaft implements RaftStore {
     const hardState = { term: 0, votedFor: null, commit: 0, ...this.recovered.hardState, learnerId: ANY_LEARNER_ID };
     await this.persist(hardState, [], deadline);
     this.#recovered = { ...this.recovered, hardState };
+  }
+
+  /** Removes the entries after `last`, even committed ones. Keeps the term and the vote. Call this before Raft starts. */
+  async truncateAfter(last: Entry, deadline: Deadline): Promise<void> {
+    const before = this.recovered.hardState;
+    const hardState = before && { ...before, commit: Math.min(before.commit, last.index) };
+    await this.persist(hardState, [last], deadline);
+    this.#recovered = { ...this.recovered, hardState, entries: [...this.#durable.entries] };
   }
 
   /**

@@ -11,6 +11,14 @@ export const PLANTED: readonly PlantedBug[] = [
     seedsMax: 200,
   },
   {
+    name: "a follower sets aside only the records above its high watermark",
+    tier: "unclean",
+    file: "lib/replication/follower/follower_log.ts",
+    line: "offset: keptFrom",
+    wrong: "offset: Math.max(keptFrom, highWatermark)",
+    seedsMax: 100,
+  },
+  {
     name: "a follower serves reads before its new leader has confirmed its records",
     tier: "unclean",
     file: "lib/replication/partition/partition.ts",

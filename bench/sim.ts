@@ -19,6 +19,7 @@ const REQUIRED: Readonly<Record<TierName, number | null>> = {
   peers: null,
   failover: null,
   handover: null,
+  operator: null,
   unclean: null,
   access: null,
   upgrade: null,

@@ -20,6 +20,7 @@ import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
 export { bucketSummary } from "./bucket_summary.ts";
 export { cleanupDefaultsOf } from "./diagnosis/findings.ts";
 export { setAsideFacts, setAsideFindings } from "./diagnosis/set_aside.ts";
+export type { Finding } from "./diagnosis/mod.ts";
 export { FactCollector } from "./diagnosis/fact_collector.ts";
 export type { CertificateFacts } from "./diagnosis/facts.ts";
 export type * as Responses from "./v1/responses.ts";

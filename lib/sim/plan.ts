@@ -12,6 +12,7 @@ export type TierName =
   | "cluster"
   | "failover"
   | "handover"
+  | "operator"
   | "unclean"
   | "access"
   | "upgrade"

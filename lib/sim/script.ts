@@ -84,6 +84,7 @@ const TIER_NAMES: readonly TierName[] = [
   "cluster",
   "failover",
   "handover",
+  "operator",
   "unclean",
   "access",
   "upgrade",

@@ -27,6 +27,11 @@ export const TIERS: Readonly<Partial<Record<TierName, () => Promise<Tier>>>> = {
     await loadBroker();
     return (await import("./cluster/unclean_tier.ts")).uncleanTier;
   },
+  operator: async () => {
+    const { loadBroker } = await import("./broker/tier.ts");
+    await loadBroker();
+    return (await import("./cluster/operator_tier.ts")).operatorTier;
+  },
   access: async () => {
     const { loadBroker } = await import("./broker/tier.ts");
     await loadBroker();

@@ -17,6 +17,7 @@ test.each([
   ["lists that have lost their oldest terms", log(64, ...many(1)), log(73, ...many(10)), null],
   ["a term that replaces committed entries", log(6, FIRST), log(20, FIRST, [2, 6, 200]), 6],
   ["a later term with a lower number", log(9, FIRST, [7, 8, 150]), log(20, FIRST, [2, 6, 200]), 6],
+  ["a branch that has had a majority again", log(9, FIRST, [2, 6, 200]), log(20, FIRST, [2, 7, 150], [3, 12, 300]), 6],
   ["a term that was used twice, even without a commit", log(5, FIRST, [2, 6, 150]), log(5, FIRST, [2, 6, 200]), 6],
 ])("findFork() with %s", (_, older, newer, index) => {
   const expected = index === null ? [null, null] : [{ index, isAbandoned: true }, { index, isAbandoned: false }];

@@ -75,6 +75,7 @@ Seeds are only valid for the same version; scripts also work with later versions
           "cluster",
           "failover",
           "handover",
+          "operator",
           "unclean",
           "access",
           "upgrade",

@@ -34,10 +34,17 @@ export function findFork(own: RaftHistory, other: RaftHistory): Fork | null {
   const index = Math.min(ours[0]?.index ?? Infinity, theirs[0]?.index ?? Infinity);
   const hasTermTwice = ours.some(({ term }) => theirs.some((start) => start.term === term));
   if (index > Math.min(own.commit, other.commit) && !hasTermTwice) return null;
-  return { index, isAbandoned: isEarlier(ours[0], theirs[0]) };
+  return { index, isAbandoned: isEarlier(latestOf(ours), latestOf(theirs)) };
 }
 
-/** The later branch wins, because its majority has formed after the other one had ended. A branch without a term of its own is the older one. */
+/**
+ * Returns the term that has begun last. Its branch wins, because it has had the latest majority: an operator may have put the right disk
+ * back since the fork. A branch without a term of its own is the older one.
+ */
+function latestOf(terms: readonly TermStart[]): TermStart | undefined {
+  return terms.reduce<TermStart | undefined>((latest, next) => isEarlier(latest, next) ? next : latest, undefined);
+}
+
 function isEarlier(one: TermStart | undefined, other: TermStart | undefined): boolean {
   if (one === undefined || other === undefined) return one === undefined;
   return (one.wallMs - other.wallMs || one.id - other.id) < 0;

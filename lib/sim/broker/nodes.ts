@@ -36,6 +36,10 @@ const COPIES_MIN = 2;
 const RETRY_MS = 20;
 
 export class Nodes {
+  /** Ids of the records whose last copy was on a bad disk. */
+  readonly destroyedByFaults = new Set<string>();
+  /** Whether several disks may fail, and old copies return at any moment. */
+  readonly #isBeyondPromise: boolean;
   readonly #world: World;
   readonly #damage: FileDamage;
   readonly #nodes: readonly SimulatedNode[];
@@ -52,6 +56,7 @@ export class Nodes {
 
   constructor(world: World, network: Network, { tier, nodes, knobs, workloads }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
     this.#world = world;
+    this.#isBeyondPromise = tier === "operator";
     this.#damage = new FileDamage(world);
     const founders = knobs[FOUNDERS] ?? nodes;
     // The producers of the tier `handover` use `acks=1`.
@@ -74,6 +79,7 @@ export class Nodes {
         noteProgress();
         onStarted(node);
       });
+      supervised.mayFindFork = this.#isBeyondPromise;
       if (at >= founders) supervised.membership = "not yet";
       return { supervised, disk, targetedFaults };
     });
@@ -148,20 +154,13 @@ export class Nodes {
   }
 
   /**
-   * Restarts a node without some of its data. Does nothing until all nodes are voters, because the others must form a majority without it.
-   * Also does nothing the second time, because two such disks may have had the only copies of a record.
+   * Restarts a node without some of its data, if `#mayLoseDisk` allows it.
    * @param recordIds the ids of all records that the clients have created so far.
    */
   replaceDisk(fault: ReplacementFault, recordIds: readonly string[], horizonMs: number): void {
     const { supervised, disk } = this.#nodes[fault.node - 1]!;
-    const fail = (): boolean => {
-      const hasLearners = this.#nodes.some((node, at) => node.supervised.membership === "member" && !this.#voters.has(at + 1));
-      if (this.#lost !== null || hasLearners || supervised.membership !== "member") return false;
-      this.#lost = { disk, recordIds: new Set(recordIds.filter((recordId) => disk.isDurable(recordId))) };
-      supervised.apply({ ...fault, kind: "powerLoss" });
-      return true;
-    };
-    if (fault.kind === "newDisk") return void (fail() && (supervised.needsStoreToStart = true, disk.erase()));
+    // The workload of the tier `operator` needs its topic, which an earlier copy could make the cluster forget.
+    if (this.#isBeyondPromise && recordIds.length === 0) return;
     const copy = fault.kind === "oldCopy" ? disk.copyFiles() : null;
     const copiedRaft = raftStateOf(supervised.running);
     // An old copy that makes a majority forget committed metadata is beyond the promise of the fault model.
@@ -169,21 +168,44 @@ export class Nodes {
       const own = raftStateOf(supervised.running);
       return own !== null && (own === copiedRaft || this.#members.every((node) => raftStateOf(node.supervised.running) === own));
     };
+    const mustWait = (): boolean =>
+      disk.freeBytes === 0 || this.#level < VERSION_LEVELS.faultModel || copy !== null && !this.#isBeyondPromise && !keepsMetadata();
     const inject = (): void => {
       if (this.#world.now > horizonMs) return;
-      const isCovered = this.#level >= VERSION_LEVELS.faultModel && (copy === null || keepsMetadata());
-      if (!isCovered || disk.freeBytes === 0) return void this.#world.after(RETRY_MS, "fault.waits", null, inject);
-      if (!fail()) return;
-      if (fault.kind !== "oldCopy") {
-        supervised.needsOthersToStart = true;
-        return damageStartFiles(disk, fault.kind);
+      if (fault.kind !== "newDisk" && mustWait()) return void this.#world.after(RETRY_MS, "fault.waits", null, inject);
+      if (!this.#mayLoseDisk(fault.node)) return;
+      this.#lost = { disk, recordIds: new Set(recordIds.filter((recordId) => disk.isDurable(recordId))) };
+      supervised.apply({ ...fault, kind: "powerLoss" });
+      this.#voters.delete(fault.node);
+      this.#changeDisk(fault, copy);
+      for (const recordId of this.#lost.recordIds) {
+        if (!this.#nodes.some(({ disk }) => disk.isDurable(recordId))) this.destroyedByFaults.add(recordId);
       }
-      disk.restoreFiles(copy!);
-      const others = fault.othersDownMs === 0 ? [] : this.#nodes.filter((node) => node.disk !== disk);
-      for (const other of others) other.supervised.apply({ ...fault, kind: "kill", forMs: fault.othersDownMs });
     };
     if (fault.kind === "oldCopy") this.#world.after(fault.ageMs, "fault.waits", null, inject);
     else inject();
+  }
+
+  /** Returns whether the other voters are a majority. Within the promise of the fault model, they are all nodes, and only one disk fails. */
+  #mayLoseDisk(node: number): boolean {
+    const learners = this.#nodes.filter(({ supervised }, at) => supervised.membership === "member" && !this.#voters.has(at + 1));
+    if (this.#nodes[node - 1]!.supervised.membership !== "member") return false;
+    return this.#isBeyondPromise ? 2 * (learners.length + 1) < this.#nodes.length : learners.length === 0 && this.#lost === null;
+  }
+
+  #changeDisk(fault: ReplacementFault, copy: ReadonlyMap<string, Uint8Array> | null): void {
+    const { supervised, disk } = this.#nodes[fault.node - 1]!;
+    if (fault.kind === "newDisk") {
+      supervised.needsStoreToStart = true;
+      disk.erase();
+    } else if (fault.kind === "oldCopy") {
+      disk.restoreFiles(copy!);
+      const others = fault.othersDownMs === 0 ? [] : this.#nodes.filter((node) => node.disk !== disk);
+      for (const other of others) other.supervised.apply({ ...fault, kind: "kill", forMs: fault.othersDownMs });
+    } else {
+      supervised.needsOthersToStart = true;
+      damageStartFiles(disk, fault.kind);
+    }
   }
 
   /** Takes the power from all nodes for ever. */

@@ -36,7 +36,7 @@ import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
 import { withOutdatedReads, withUnconfirmedDeletions } from "../cluster/outdated_reads.ts";
 import type { Isolation } from "../cluster/replica_records.ts";
 import { destroyedRecords, lossFindings } from "../cluster/set_aside.ts";
-import { withUncleanElections } from "../cluster/unclean_elections.ts";
+import { possibleLosses, withUncleanElections } from "../cluster/unclean_elections.ts";
 import { applyVoterFault } from "../cluster/voters.ts";
 import { heldForClients } from "./resource_leak_check.ts";
 import { networkOptionsOf } from "./knobs.ts";
@@ -85,7 +85,7 @@ export class BrokerRun {
     const checks = this.#clusterChecks = plan.nodes === 1 ? null : new ClusterChecks(world, this.#hasDrift, badDisks);
     this.#nodes = new Nodes(world, this.#network, plan, {
       hasAdminApi: plan.workloads.some(({ knobs }) => (knobs["httpShare"] ?? 0) > 0),
-      onStarted: (node) => checks?.watch(node),
+      onStarted: (node) => this.#mayFork || checks?.watch(node),
     });
     this.#network.addLoadBalancer(BALANCER, (client) => this.#nodes.chooseHost(client));
     this.#workloads = plan.workloads.map((own) => ({ workload: workloadOf(own.kind), context: this.#contextFor(own) }));
@@ -108,7 +108,12 @@ export class BrokerRun {
 
   /** True if the run has unclean elections. A record may then be acknowledged with one copy, and be lost later. */
   get #isUnclean(): boolean {
-    return this.#plan.tier === "unclean";
+    return this.#plan.tier === "unclean" || this.#mayFork;
+  }
+
+  /** True if the metadata may go back and continue differently. The nodes must then agree only after the faults. */
+  get #mayFork(): boolean {
+    return this.#plan.tier === "operator";
   }
 
   get #hasDrift(): boolean {
@@ -256,6 +261,7 @@ export class BrokerRun {
       areEqual,
       () => [difference() ?? "all nodes are equal"],
     );
+    if (this.#mayFork && this.#equalAt === Infinity) this.#history.push(...possibleLosses(this.#history, this.#world.now));
     this.#equalAt = Math.min(this.#equalAt, this.#world.now);
     const comparison = this.#started(checks.compareReplicas(this.#nodes.running, withUncleanElections(this.#history), isolation));
     this.#until("Comparing all replicas", FINAL_READ_MS_MAX, () => comparison.isDone);
@@ -266,7 +272,9 @@ export class BrokerRun {
     const { running } = this.#nodes;
     if (this.#isUnclean) {
       const check = this.#started(
-        destroyedRecords(running, this.#history).then(([problem]) => void (problem && this.#world.fail(problem))),
+        destroyedRecords(running, this.#history, this.#nodes.destroyedByFaults).then(([problem]) =>
+          void (problem && this.#world.fail(problem))
+        ),
       );
       return this.#until("Reading the set-aside records", FINAL_READ_MS_MAX, () => check.isDone);
     }
@@ -322,7 +330,7 @@ export class BrokerRun {
       record: (event) => {
         this.#history.push(event);
         this.#nodes.completed(event);
-        this.#clusterChecks?.checkCommitted(this.#nodes.running);
+        if (!this.#mayFork) this.#clusterChecks?.checkCommitted(this.#nodes.running);
       },
       onRunEnd: (end) => void this.#endings.push(end),
       nextRecordId: () => {

@@ -15,6 +15,7 @@ import { BUCKET_URL } from "./knobs.ts";
 import { ResourceLeakCheck } from "./resource_leak_check.ts";
 
 const REMOVED = /^(?:Cannot start: )?node \d+ was removed from the cluster/;
+const FORK = /has continued without|have continued with an old copy/;
 export const DIRECTORY = "data";
 /** Shortest and longest pause before the broker is restarted. */
 const RESTART_MS_MIN = 20;
@@ -42,6 +43,8 @@ export class SupervisedNode {
   #isDamaged = false;
   /** True if a file that the node needs for its start is damaged. The start then fails while the other nodes do not answer. */
   needsOthersToStart = false;
+  /** True if an old copy of a disk may fork the metadata. A running node exits when it finds that. */
+  mayFindFork = false;
   /** A node checks a bucket that is new to its cluster, and does not start if that fails. */
   needsStoreToStart = true;
   /** Only a member is started. A node stops being one when it learns that the cluster has removed it. */
@@ -214,7 +217,8 @@ export class SupervisedNode {
   #onExit({ code, reason }: Exit): void {
     if (REMOVED.test(reason)) return this.#retire();
     this.#exits++;
-    if (!this.#expectedExits.explainExit(code, reason, this.#world.now)) this.#world.fail(`The node exited with ${code}: ${reason}`);
+    const isExplained = this.mayFindFork && FORK.test(reason) || this.#expectedExits.explainExit(code, reason, this.#world.now);
+    if (!isExplained) this.#world.fail(`The node exited with ${code}: ${reason}`);
     this.#backOff();
   }
 

@@ -27,8 +27,15 @@ export async function setAsideRecords({ services: { storage: { setAside } } }: R
   return parts.flatMap(recordIdsIn);
 }
 
-/** Returns a problem for each acknowledged record that is neither in its partition, nor set aside and reported. */
-export async function destroyedRecords(nodes: readonly RunningNode[], history: History): Promise<readonly string[]> {
+/**
+ * Returns a problem for each acknowledged record that is neither in its partition, nor set aside and reported.
+ * @param excused ids of the records whose last copy was on a bad disk.
+ */
+export async function destroyedRecords(
+  nodes: readonly RunningNode[],
+  history: History,
+  excused: ReadonlySet<string>,
+): Promise<readonly string[]> {
   const named = lossFindings(nodes).filter(({ id }) => id === "records-set-aside").flatMap((finding) => finding.nodes);
   const setAside = new Set(
     (await Promise.all(nodes.filter(({ services }) => named.includes(services.nodeId)).map(setAsideRecords))).flat(),
@@ -37,7 +44,7 @@ export async function destroyedRecords(nodes: readonly RunningNode[], history: H
   const problems: string[] = [];
   for (const [place, produced] of byPartition(eventsOf(history, "produced"))) {
     const { topic, partition } = produced[0]!;
-    const acknowledged = produced.filter(({ outcome }) => outcome === "ok");
+    const acknowledged = produced.filter(({ outcome, recordId }) => outcome === "ok" && !excused.has(recordId));
     if (acknowledged.length === 0 || deleted.has(topic) || retained.has(topic)) continue;
     const replicas = nodes.map((node) => ({ node, log: node.services.partitions.byName(topic, partition) as LocalPartition }));
     const leader = replicas.find(({ log }) => log?.isLeader) ?? replicas.find(({ log }) => log !== null)!;

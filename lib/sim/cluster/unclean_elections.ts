@@ -1,6 +1,6 @@
 /** Relaxes the history checks for partitions with unclean elections. The usual rules apply again after the last such election. */
 import type { History, HistoryEvent } from "../history.ts";
-import { changesOf, eventsOf, latestEffectAt, partitionName } from "../oracles/facts.ts";
+import { byPartition, changesOf, eventsOf, latestEffectAt, partitionName } from "../oracles/facts.ts";
 
 /**
  * Returns a copy of the history in which an unclean election may undo all earlier operations on its partition:
@@ -30,5 +30,13 @@ export function withUncleanElections(history: History): History {
     // The new leader may use the deleted offsets again. A deletion that has ended before must not remove these records.
     const limit = latestEffectAt(event) <= partition.electedAt ? partition.firstKept : Infinity;
     return { ...event, outcome: "unknown", detail: String(Math.min(Number(event.detail), limit)) };
+  });
+}
+
+/** Returns an unclean election at the time `at` for each partition that was written, because a bad disk may have had the same effect. */
+export function possibleLosses(history: History, at: number): History {
+  return Array.from(byPartition(eventsOf(history, "produced")).values(), ([first]): HistoryEvent => {
+    const { client, topic, partition } = first!;
+    return { kind: "changed", change: "electUnclean", client, topic, partition, detail: "", outcome: "ok", invokedAt: at, completedAt: at };
   });
 }

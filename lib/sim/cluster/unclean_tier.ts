@@ -26,7 +26,7 @@ const BALANCED_CHANCE = 0.6;
  * Faults of the cluster tier that also happen here. Others could leave the former leader running without a connection to the controller.
  * As the only in-sync replica, it would still acknowledge records after the election, as in Apache Kafka.
  */
-const OTHER_FAULTS: ReadonlySet<Fault["kind"]> = new Set(["kill", "powerLoss", "stop", "reset", "syncFails", "writeFails"]);
+export const OTHER_FAULTS: ReadonlySet<Fault["kind"]> = new Set(["kill", "powerLoss", "stop", "reset", "syncFails", "writeFails"]);
 
 /** Returns crashes of the nodes 1 to `replicas`. In each round, another one of these nodes runs, and the others are usually down. */
 function drawRounds(draws: Draws, replicas: number): readonly Fault[] {

@@ -3,6 +3,7 @@
  * without transactions, read, and delete records. The topic is compacted or has a retention limit in some runs.
  * `cluster/unclean_elections.ts` determines which records may be lost. Sources: KIP-460, KIP-664.
  */
+import type { Finding } from "../../admin/mod.ts";
 import { KafkaError, openAdmin, openCluster, openConsumer, type TopicPartition } from "../../client/mod.ts";
 import { ElectLeaders, errorName, type Infer } from "../../protocol/mod.ts";
 import type { RequestOutcome } from "../history.ts";
@@ -10,6 +11,7 @@ import { namedOracles, RECORD_ORACLES } from "../oracles/mod.ts";
 import { ADMIN_RECORDERS } from "./admin_recorders.ts";
 import { type Client, runAlongside, runClient } from "./client.ts";
 import { runClientTransactions } from "./client_transactions.ts";
+import { HttpClient } from "./http_client.ts";
 import { atLeastOne, clientKnobs, clientOptions, knob, patientOptions, restartKnobs } from "./knobs.ts";
 import { produceAll, producerKnobs } from "./producing.ts";
 import { readAllRecords, recordRead } from "./reading.ts";
@@ -72,9 +74,11 @@ export const unclean: Workload = {
     );
     await runClient(context, "unclean-maker", (client) => createTopic(client, UNCLEAN_TOPIC, partitions, configs, assignments));
     const others = [electLeaders, readCommitted, ...knob(context, "deletionPauseMs") > 0 ? [deleteRecords] : []];
+    const write = () => Promise.all([produceAll(context, { topic: UNCLEAN_TOPIC, partitions, isKept: false }), runTransactions(context)]);
     await runAlongside(
       (isOver) => others.map((body, at) => runClient(context, `unclean-client${at}`, (client) => body(client, isOver))),
-      () => Promise.all([produceAll(context, { topic: UNCLEAN_TOPIC, partitions, isKept: false }), runTransactions(context)]),
+      // A partition may be found to be lost only after the faults, when all nodes have returned.
+      () => "httpShare" in context.plan.knobs ? write().then(() => awaitLeaders(context)) : write(),
     );
   },
 
@@ -87,6 +91,19 @@ export const unclean: Workload = {
 
   oracles: namedOracles([...RECORD_ORACLES, "hanging-transaction"]),
 };
+
+/** Waits until the faults have ended, and all replicas of the topic are in sync. */
+const awaitLeaders = (context: WorkloadContext): Promise<void> =>
+  runClient(context, "unclean-watcher", async (client) => {
+    await client.sleep(Math.max(0, UNCLEAN_MS - client.world.now));
+    const cluster = openCluster(client.io, patientOptions(context));
+    const isInSync = async (): Promise<boolean> => {
+      const topics = await cluster.allTopics(client.io.deadlines.in("list topics", ELECTION_MS));
+      return topics.every(({ partitions }) => partitions.every(({ isr, replicas }) => isr.length === replicas.length));
+    };
+    while (!await client.retryUntilOk(isInSync)) await client.sleep(POLL_MS);
+    await cluster.close();
+  });
 
 const runTransactions = (context: WorkloadContext): Promise<void> =>
   runClients(context, "unclean-transactions", (client, budget, index) => {
@@ -105,14 +122,17 @@ async function repeat(client: Client, isOver: () => boolean, pauseMs: number, st
   }
 }
 
-/** Requests an unclean election for each partition without a leader. */
+/** Requests an unclean election for each partition without a leader. If the nodes have an HTTP API, only for those that `doctor` names. */
 async function electLeaders(client: Client, isOver: () => boolean): Promise<void> {
   const { context, io } = client;
   const cluster = openCluster(io, { ...clientOptions(context), requestTimeoutMs: ELECTION_MS });
   const deadline = (operation: string) => io.deadlines.in(operation, ELECTION_MS);
-  await repeat(client, isOver, POLL_MS, async () => {
+  const withoutLeader = async (): Promise<readonly number[]> => {
     const topic = (await cluster.allTopics(deadline("list topics"))).find(({ name }) => name === UNCLEAN_TOPIC);
-    for (const { partition } of topic?.partitions.filter(({ leader }) => leader < 0) ?? []) {
+    return topic?.partitions.filter(({ leader }) => leader < 0).map(({ partition }) => partition) ?? [];
+  };
+  await repeat(client, isOver, POLL_MS, async () => {
+    for (const partition of await ("httpShare" in context.plan.knobs ? advisedElections(client) : withoutLeader())) {
       const invokedAt = client.world.now;
       const request = { electionType: ELECTION_TYPE, topicPartitions: [{ topic: UNCLEAN_TOPIC, partitions: [partition] }] };
       const outcome = await cluster.call("any", ElectLeaders, request, { deadline: deadline("elect") }).then(outcomeOf, outcomeOfError);
@@ -120,6 +140,15 @@ async function electLeaders(client: Client, isOver: () => boolean): Promise<void
     }
   });
   await cluster.close();
+}
+
+/** Returns the partitions in the commands `barnabas cluster elect-leaders … --lose-records` that `doctor` prints now. */
+async function advisedElections(client: Client): Promise<readonly number[]> {
+  const response = await new HttpClient(client, { usesAllNodes: true }).get("/v1/diagnosis");
+  const findings: readonly Finding[] = response?.body.findings ?? [];
+  const commands = findings.flatMap(({ fixes }) => fixes.flatMap(({ command }) => command?.endsWith("--lose-records") ? command : []));
+  const names = commands.flatMap((command) => command.split(" ")).filter((word) => word.startsWith(`${UNCLEAN_TOPIC}:`));
+  return names.map((name) => Number(name.split(":")[1]));
 }
 
 function outcomeOf({ errorCode, replicaElectionResults }: Infer<typeof ElectLeaders.response>): RequestOutcome {

@@ -21,6 +21,7 @@ const LISTS = [
   "cluster",
   "failover",
   "handover",
+  "operator",
   "unclean",
   "access",
   "upgrade",

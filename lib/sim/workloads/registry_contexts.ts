@@ -4,7 +4,6 @@ import { type Client, NO_RESTARTS, runClient } from "./client.ts";
 import { nodesOf } from "./node_visits.ts";
 import { addVersion, list, outcomeOf, overlap, readId, register, remove, RETRY_MS, schemaWith, send } from "./registry.ts";
 import { type Budget, runClients } from "./run_clients.ts";
-import { createTopic } from "./set_up.ts";
 import type { Workload } from "./types.ts";
 
 const KIND = "registry-contexts";
@@ -34,11 +33,7 @@ export const registryContexts: Workload = {
 
   plan: (draws) => ({ kind: KIND, clients: 2, operations: 40, knobs: { pauseMs: draws.between(50, 300) } }),
 
-  async run(context) {
-    // Waits for enough brokers. Otherwise `_schemas` would start with one replica, and one lost disk could have its only copy.
-    await runClient(context, "context-maker", (client) => createTopic(client, KIND, 1));
-    await runClients(context, "context-client", runOperations, { restarts: NO_RESTARTS });
-  },
+  run: (context) => runClients(context, "context-client", runOperations, { restarts: NO_RESTARTS }),
 
   finish: (context, reader) =>
     runClient(context, `contexts-${reader}`, async (client) => {

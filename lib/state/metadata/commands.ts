@@ -180,7 +180,7 @@ type Command =
   | { readonly kind: "unfenceBroker"; readonly broker: BrokerInstance }
   /** Removes a broker whose disk is full from the ISR of each partition that works without it. */
   | { readonly kind: "handOverPartitions"; readonly broker: BrokerInstance }
-  /** Finds the partitions of which no other broker has all committed records. Changes nothing. */
+  /** Sent only by versions up to level 5, before they give up a damaged WAL. They refuse to start, and print the reply, unless it is null. */
   | { readonly kind: "findOnlyCopies"; readonly id: NodeId }
   | { readonly kind: "changeInSync"; readonly leader: NodeId; readonly changes: readonly InSyncChange[] }
   /**

@@ -17,7 +17,12 @@ import { growsWithCluster, isInternalTopic, RESERVED_TOPIC, topicNameProblem } f
 type Rows = Decision<MetadataRecord, readonly Row<TopicImage>[]>;
 type Placed = Row<readonly PartitionImage[]>;
 
-export function createTopics(state: MetadataState, topics: readonly TopicToCreate[], rules: MetadataRules): Rows {
+export function createTopics(
+  state: MetadataState,
+  topics: readonly TopicToCreate[],
+  rules: MetadataRules,
+  voters: readonly NodeId[],
+): Rows {
   // A restored topic may have grown in several requests.
   const planned = new PlannedTopics(state, rules, topics.some(({ restore }) => restore !== undefined) ? Infinity : undefined);
   const budget = new ConfigBudget(state.configBytes);
@@ -32,7 +37,7 @@ export function createTopics(state: MetadataState, topics: readonly TopicToCreat
     if (problem !== null) return problem;
     const configs = initialConfigs(state, topic, rules);
     if (!configs.ok) return configs;
-    const partitions = topic.assignments.length > 0 ? manual(state, topic) : automatic(state, topic, rules, planned);
+    const partitions = topic.assignments.length > 0 ? manual(state, topic) : automatic(state, topic, rules, planned, voters);
     if (!partitions.ok) return partitions;
     // Groups and transactions need their internal topics, even if other settings have used up the limit.
     const addedBytes = isInternalTopic(topic.name) ? 0 : configBytesOf(topic.name, configs.value);
@@ -206,7 +211,13 @@ function initialConfigs(state: MetadataState, topic: TopicToCreate, rules: Metad
   return problem === null ? done(configs) : refused("INVALID_CONFIG", problem);
 }
 
-function automatic(state: MetadataState, topic: TopicToCreate, rules: MetadataRules, planned: PlannedTopics): Placed {
+function automatic(
+  state: MetadataState,
+  topic: TopicToCreate,
+  rules: MetadataRules,
+  planned: PlannedTopics,
+  voters: readonly NodeId[],
+): Placed {
   const cannot = `Cannot create "${topic.name}"`;
   const { partitions, replicationFactor } = topic;
   if (replicationFactor < -1 || replicationFactor === 0) {
@@ -220,7 +231,10 @@ function automatic(state: MetadataState, topic: TopicToCreate, rules: MetadataRu
   }
   const wanted = replicationFactor === -1 ? rules.defaultReplicationFactor : replicationFactor;
   // Internal topics are created with as many replicas as there are brokers. The missing ones are added when more brokers register.
-  const factor = growsWithCluster(topic.name) ? Math.min(wanted, Math.max(1, planned.placement.brokers.length)) : wanted;
+  // But the founders of a new cluster count before they register. Otherwise one disk could have the only copy of a record.
+  const brokerCount = planned.placement.brokers.length;
+  const awaited = voters.filter((id) => !state.brokers.has(id) && state.nodes.get(id)?.isBroker !== false).length;
+  const factor = growsWithCluster(topic.name) ? Math.min(wanted, Math.max(1, brokerCount, Math.min(3, brokerCount + awaited))) : wanted;
   const count = partitions !== -1 ? partitions : topic.name === SCHEMAS_TOPIC ? 1 : rules.defaultPartitions;
   const limit = factorRefusal(planned.placement, factor, cannot) ?? limitRefusal(topic.name, count, count, planned, rules);
   if (limit !== null) return limit; // Check this first: the number of partitions may be in the billions.

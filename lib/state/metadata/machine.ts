@@ -3,7 +3,7 @@ import { type NodeId, type ProducerId, producerId, ZERO_UUID } from "../../proto
 import type { Decision, Machine } from "../machine.ts";
 import { type MetadataCommand, type MetadataReplies, type MetadataReply, refused, type Row } from "./commands.ts";
 import { changeAccess } from "./decide_access.ts";
-import { fenceBrokers, onlyCopies, registerBroker, unfenceBroker } from "./nodes/decide_brokers.ts";
+import { fenceBrokers, registerBroker, unfenceBroker } from "./nodes/decide_brokers.ts";
 import { changeConfigs } from "./decide_configs.ts";
 import { changeBucket, finishRestoreStep } from "./decide_restores.ts";
 import { changeTiers } from "./decide_tiers.ts";
@@ -23,6 +23,9 @@ import { VERSION_FEATURE, versionLevel } from "./version_level.ts";
 
 type CommandOf<Kind extends MetadataCommand["kind"]> = Extract<MetadataCommand, { readonly kind: Kind }>;
 type DecisionOf<Kind extends MetadataCommand["kind"]> = Decision<MetadataRecord, MetadataReplies[Kind]>;
+
+/** Continues the sentence "No other node has all records of" in the refusal of an older node. */
+const UPGRADE_FIRST = "this log for certain. Start this node with the new version, which keeps them. Ignore the next advice";
 
 export class MetadataMachine implements Machine<MetadataState, MetadataCommand, MetadataRecord, MetadataReply> {
   /** @param voters returns the voters in the Raft log. */
@@ -59,7 +62,7 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
       case "handOverPartitions":
         return handOverPartitions(state, command.broker, this.rules);
       case "findOnlyCopies":
-        return { records: [], reply: onlyCopies(state, command.id) };
+        return { records: [], reply: UPGRADE_FIRST };
       case "changeInSync":
         return changeInSync(state, command, this.rules);
       case "electLeaders":
@@ -73,7 +76,7 @@ export class MetadataMachine implements Machine<MetadataState, MetadataCommand, 
       case "pinTopic":
         return pinTopic(state, command.topic, command.isPinned);
       case "createTopics":
-        return createTopics(state, command.topics, this.rules);
+        return createTopics(state, command.topics, this.rules, this.voters());
       case "deleteTopics":
         return deleteTopics(state, command.topics, command.isRetry);
       case "createPartitions":

@@ -98,7 +98,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "committed offsets have a single copy",
     tier,
     file: "lib/state/metadata/decide_topics.ts",
-    line: "Math.min(wanted, Math.max(1, planned.placement.brokers.length))",
+    line: "Math.min(wanted, Math.max(1, brokerCount, Math.min(3, brokerCount + awaited)))",
     wrong: "1",
   },
   {

@@ -72,3 +72,17 @@ test("the id and the broker epoch of a removed node are not used again, also aft
   expect(stateChecksum(state)).toBe(stateChecksum(before));
   expect([join(state, 3), register(state, 3)]).toEqual([{ ok: true, value: nodeId(3) }, epoch + 1]);
 });
+
+test.each(["_schemas", "__consumer_offsets", "__transaction_state"])("%s is created only when three founders have registered", (name) => {
+  const ofThree = new MetadataMachine(machine.rules, () => [1, 2, 3].map(nodeId));
+  const state = new MetadataState();
+  const topics = [{ name, topicId: uuid(5), partitions: 1, replicationFactor: 3, assignments: [], configs: [] }];
+  const create = (on = ofThree) => on.decide<"createTopics">(state, { kind: "createTopics", topics }).reply[0];
+  for (const id of [1, 2]) {
+    register(state, id);
+    expect(create()).toMatchObject({ error: "INVALID_REPLICATION_FACTOR" });
+    expect(create(machine)).toMatchObject({ ok: true });
+  }
+  register(state, 3);
+  expect(create()).toMatchObject({ value: { partitions: [{ isr: expect.arrayContaining([1, 2, 3]) }] } });
+});

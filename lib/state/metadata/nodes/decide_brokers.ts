@@ -88,20 +88,6 @@ export function unfenceBroker(state: MetadataState, broker: BrokerInstance, rule
   return { records: [{ type: "brokerFenced", id: broker.id, fenced: false }, ...changed], reply: null };
 }
 
-const mayLead = ({ isr, elr }: PartitionImage, id: NodeId): boolean => isr.includes(id) || elr.includes(id);
-
-const NAMES_MAX = 10;
-
-/** Names the partitions of which only the broker `id` has all committed records. Returns null if there are none. */
-export function onlyCopies(state: MetadataState, id: NodeId): string | null {
-  const isOnlyCopy = (partition: PartitionImage) => mayLead(partition, id) && partition.isr.length + partition.elr.length === 1;
-  const names = [...state.topics.values()].flatMap(({ name, partitions }) =>
-    partitions.filter(isOnlyCopy).map(({ partition }) => `${name}-${partition}`)
-  );
-  if (names.length === 0) return null;
-  return names.slice(0, NAMES_MAX).join(", ") + (names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more partitions` : "");
-}
-
 export const isCurrent = (state: MetadataState, { id, brokerEpoch }: BrokerInstance): boolean =>
   state.brokers.get(id)?.brokerEpoch === brokerEpoch;
 

@@ -12,6 +12,8 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The test of upgrades runs an earlier commit.
       - uses: actions/setup-node@v5
         with: { node-version: 22 }
       - if: github.ref_type == 'tag'

@@ -73,15 +73,16 @@ export class BarnabasCluster implements Cluster {
     return at(this.#ports.kafka[node - 1]!);
   }
 
-  /** @param ownFlags further flags for this start. */
-  async start(node: number, ownFlags: readonly string[] = []): Promise<void> {
+  /** @param ownFlags further flags for this start. @param program the command that runs another version. */
+  async start(node: number, ownFlags: readonly string[] = [], program: readonly string[] = [executable]): Promise<void> {
     const { directory } = this.#options;
     const flags = [...this.#options.flags ?? [], ...ownFlags];
     const own = join(directory, String(node));
     const voters = NODES.map((id) => `${id}@${at(this.#links.get(`${node}-${id}`)?.port ?? this.#ports.peer[id - 1]!)}`);
     const command = [
       ...this.#disks[node - 1]?.through ?? [],
-      ...[executable, "serve", "--node-id", String(node), "--voters", voters.join(), "--data", join(own, "data"), "--log-format", "text"],
+      ...program,
+      ...["serve", "--node-id", String(node), "--voters", voters.join(), "--data", join(own, "data"), "--log-format", "text"],
       ...[
         "--listen",
         this.address(node),

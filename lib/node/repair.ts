@@ -11,11 +11,15 @@ import { logOf } from "../telemetry/mod.ts";
 import { findFork, historyOf } from "./old_copies/fork.ts";
 import { SetAsideKeeper } from "./old_copies/set_aside_keeper.ts";
 import { removalOf } from "./roster.ts";
-import { SettingsRefused } from "./start_attempt.ts";
+import { SettingsRefused, type StartAttempt } from "./start_attempt.ts";
 
-/** Time for which a node with damaged files waits for the other nodes. After a power failure, they may start later than this node. */
-const ASK_MS = 20_000;
-const RETRY_MS = 200;
+/** Time limit for the answer of one node. */
+const ASK_MS = 5_000;
+const RETRY_MS_MIN = 50;
+const RETRY_MS_MAX = 1_000;
+/** Time until the first log line about the missing nodes, and between later ones. */
+const FIRST_REPORT_MS = 3_000;
+const REPORT_MS = 300_000;
 
 const log = logOf("node");
 
@@ -28,11 +32,6 @@ export class OutdatedDirectory extends Error {
   constructor(message: string, readonly remedy: Remedy) {
     super(message);
   }
-}
-
-/** Files are damaged, and no controller has answered whether they may be set aside. A later start may succeed. */
-export class RepairPostponed extends Error {
-  override readonly name = "RepairPostponed";
 }
 
 /** Finds out from the other nodes whether this node's data directory has forgotten something that it had confirmed, or the others have. */
@@ -132,14 +131,16 @@ export interface RepairOptions {
   readonly open: (repair: DirectoryRepair | null) => Promise<NodeStorage>;
   /** Creates connections to the other nodes that are not started yet. They call `removed` if the cluster has removed this node. */
   readonly network: (removed: () => void) => Promise<PeerNetwork>;
-  readonly interrupted: AbortSignal | undefined;
+  readonly attempt: StartAttempt;
+  /** Called with the reason for which the start waits, and with null when it continues. */
+  readonly onProblem: (problem: string | null) => void;
 }
 
 /**
- * Opens the storage of a node of a cluster. If the WAL or Raft's files are damaged, and the other nodes have everything that they may have
- * contained, sets these files aside.
+ * Opens the storage of a node of a cluster. If the WAL or Raft's files are damaged, waits until the other nodes have a controller. Then keeps
+ * what is intact, and sets these files aside.
  * @param first the repair to begin with, if one is known to be needed.
- * @throws {CorruptLog} if that is not safe. @throws {RepairPostponed} @throws {SettingsRefused} if the node was removed.
+ * @throws {CorruptLog} if the repair does not help. @throws {SettingsRefused} if the node was removed.
  */
 export async function openOrRepair(options: RepairOptions, first: DirectoryRepair | null): Promise<NodeStorage> {
   const tried = new Set<DirectoryRepair>();
@@ -152,46 +153,44 @@ export async function openOrRepair(options: RepairOptions, first: DirectoryRepai
       if (tried.has(repair)) throw error;
       tried.add(repair);
       log("warn", "Files are damaged. Asking the other nodes whether this node can recover from them", { cause: error.damage });
-      const answer = await askController(options);
-      const refusal = `${error.damage}. Nothing was changed`;
-      if (answer === null) throw new RepairPostponed(`${refusal}. ${NO_ANSWER}`, { cause: error });
-      if (repair === "wal" && answer.onlyCopies !== null) {
-        throw new CorruptLog(`${refusal}. No other node has all records of ${answer.onlyCopies}. ${ONLY_COPY_ADVICE}`, { cause: error });
-      }
+      await untilController(options, repair);
       const folder = `${options.directory}/${DAMAGED_FOLDER}`;
       log("warn", "Setting the damaged files aside. This node does not vote until it has caught up", { files: repair, folder });
     }
   }
 }
 
-/** Asks the controller of which partitions only this node has all records. Returns null if there is no answer. */
-async function askController({ network: create, interrupted }: RepairOptions): Promise<{ readonly onlyCopies: string | null } | null> {
-  let isRemoved = false;
-  const network = await create(() => isRemoved = true);
+/** Waits until a controller answers. The other nodes are then a majority, and have all committed metadata. Has no time limit. */
+async function untilController({ network: create, attempt, onProblem }: RepairOptions, repair: DirectoryRepair): Promise<void> {
+  const network = await create(() => attempt.interrupt(new SettingsRefused(`Cannot start: ${removalOf(network.nodeId)}`)));
   const { io } = network.context;
   const commands = new RemoteCommands(network);
-  const deadline = io.deadlines.in("ask the controller", ASK_MS);
+  const isController = (id: NodeId) =>
+    commands.send(id, { kind: "fenceBrokers", brokers: [] }, true, io.deadlines.in("ask the controller", ASK_MS)).then(
+      () => true,
+      (error) => {
+        if (error instanceof NotController || error instanceof Overloaded || error instanceof DeadlineExceeded) return false;
+        throw error;
+      },
+    );
+  const problem = `Waiting for other nodes: ${repair === "wal" ? "the write-ahead log" : 'the folder "raft"'} of this node is damaged. ` +
+    `It repairs itself when a majority of the cluster runs without it. Start nodes ${network.others.join(", ")}. ` +
+    "If they are damaged too, restore a backup";
+  onProblem(problem);
   network.connect();
   try {
-    for (let attempt = 0; io.clock.mono() < deadline.at && interrupted?.aborted !== true; attempt++) {
-      if (isRemoved) throw new SettingsRefused(`Cannot start: ${removalOf(network.nodeId)}`);
-      const id = network.others[attempt % network.others.length]!;
-      try {
-        // Only a controller answers, so the other nodes are a majority and have all committed metadata.
-        const { reply } = await commands.send(id, { kind: "findOnlyCopies", id: network.nodeId }, true, deadline);
-        return { onlyCopies: reply };
-      } catch (error) {
-        if (!(error instanceof NotController || error instanceof Overloaded || error instanceof DeadlineExceeded)) throw error;
-        await new Promise<void>((resolve) => io.timers.after(RETRY_MS / network.others.length, resolve));
+    for (let round = 0, reportAt = io.clock.mono() + FIRST_REPORT_MS;; round++) {
+      for (const id of network.others) if (await attempt.unlessInterrupted(isController(id))) return;
+      if (io.clock.mono() >= reportAt) {
+        log("warn", problem);
+        reportAt = io.clock.mono() + REPORT_MS;
       }
+      const waitMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** round);
+      await attempt.unlessInterrupted(new Promise<void>((resolve) => io.timers.after(waitMs, resolve)));
     }
-    return null;
   } finally {
     network.close();
+    onProblem(null);
+    attempt.renewDeadline();
   }
 }
-
-const NO_ANSWER =
-  "This node can recover from the other nodes, but a majority of the cluster did not answer. Start them, and then this node. " +
-  "If they are damaged too, restore a backup";
-const ONLY_COPY_ADVICE = "Delete these topics and start the node again, or start it with an empty data directory. Both lose these records";

@@ -49,7 +49,7 @@ export function nodeListOf({ nodeId: id, list, cluster }: Seat): NodeList {
 }
 
 /** Returns why a node that the cluster has removed cannot run, and what to do. */
-export const removalOf = (id: NodeId): string =>
+export const removalOf = (id: number): string =>
   `node ${id} was removed from the cluster. Its data directory is no longer needed. ` +
   'To add this machine again, start it with an empty directory and "--join"';
 

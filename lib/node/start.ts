@@ -244,7 +244,7 @@ async function start(options: NodeOptions, remedy: Remedy): Promise<RunningNode>
     const facts = new FactCollector(early.io, early.settings);
     const http = await openHttpListeners(early, facts);
     const context = await takeSeat(early, facts);
-    const { storage, topicNames } = await openDataDirectory(context, remedy);
+    const { storage, topicNames } = await openDataDirectory(context, remedy, facts);
     const links = await connectToCluster(context, storage, facts);
     const { controller, rules } = await startController(context, storage, links, topicNames);
     const replicas = await startReplicas(context, storage, links, controller);
@@ -341,9 +341,9 @@ async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<St
     levelMax: levelSettings(settings, tuning?.levelMax).levelMax,
     security: tls.ofPeers(),
     nodeId: config.isGiven("node.id") ? configured : null,
-    onProblem: (problem) => facts.joinProblem = problem,
+    onProblem: (problem) => facts.startProblem = problem,
   });
-  facts.joinProblem = null;
+  facts.startProblem = null;
   const nodeId = place.nodeId ?? configured;
   config.setDefaults(new Map([["node.id", String(nodeId)]]));
   const io = { ...context.io, clock: new ClusterClock(context.io.clock) };
@@ -374,9 +374,9 @@ async function openHttpListeners({ io, config, settings, meter, attempt, tls, me
   };
 }
 
-/** Recovers the data. A node of a cluster sets damaged files aside if the other nodes have copies. */
-async function openDataDirectory(context: StartContext, { repair, forkIndex }: Remedy) {
-  const { io, settings, nodeId, seat, directory, inMemory, tuning, interrupted, attempt } = context;
+/** Recovers the data. A node of a cluster repairs damaged files with the help of the other nodes. */
+async function openDataDirectory(context: StartContext, { repair, forkIndex }: Remedy, facts: FactCollector) {
+  const { io, settings, nodeId, seat, directory, inMemory, tuning, attempt } = context;
   const options = {
     ...storageSettings(settings, inMemory, context.memory.limitBytes),
     voters: seat?.founders ?? [nodeId],
@@ -393,7 +393,9 @@ async function openDataDirectory(context: StartContext, { repair, forkIndex }: R
     return peerNetwork(io, { security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null, cluster }, seat!, settings);
   };
   const hasOthers = seat !== null && nodeListOf(seat).nodes.some(({ id }) => id !== nodeId);
-  const storage = await (!hasOthers ? open(repair ?? null) : openOrRepair({ directory, open, network, interrupted }, repair ?? null));
+  const onProblem = (problem: string | null) => facts.startProblem = problem;
+  const storage =
+    await (!hasOthers ? open(repair ?? null) : openOrRepair({ directory, open, network, attempt, onProblem }, repair ?? null));
   attempt.onFailure(() => storage.close(attempt.deadline));
   if (seat === null && storage.identity.voters !== undefined) {
     const list = await readNodeListFile(io, directory, io.deadlines.in("start", START_MS)) as ClusterList | null;

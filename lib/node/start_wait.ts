@@ -77,7 +77,7 @@ export class StartWait {
       const missing = expected.filter((id) => !brokers.has(id)).join(", ") || "brokers that have not joined yet";
       return `Waiting for brokers: the topics to create at startup need ${this.#brokersNeeded} brokers (missing: ${missing})`;
     }
-    if (!this.#context.log.isStarting) return "This node is registering with the cluster";
+    if (!this.#context.log.isStarting && controller?.core.status.leader !== null) return "This node is registering with the cluster";
     const isVoter = this.#raft.voters.includes(this.#raft.network.nodeId);
     if (isVoter && controller?.core.status.isLearner !== false && this.#raft.problems().length > 0) {
       return `Waiting for other nodes: all ${count} nodes must run when a cluster starts for the first time, or when a node has lost its data`;

@@ -1,6 +1,6 @@
 /** Entry point of the storage module. `openStorage` opens a data directory and recovers its content. */
 import { type Io, IoFailed } from "../io/mod.ts";
-import { claimDataDirectory, refusedBySystem } from "./directory/data_directory.ts";
+import { claimDataDirectory, META_FILE, refusedBySystem } from "./directory/data_directory.ts";
 import { MANIFEST_FILE, readManifest } from "./checkpoint/manifest.ts";
 import { NodeStorage } from "./node_storage.ts";
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "./settings.ts";
@@ -51,11 +51,16 @@ export async function openStorage(
   try {
     await io.disk.makeDirectory(`${directory}/wal`, deadline);
     await io.disk.makeDirectory(`${directory}/topics`, deadline);
+    if (claim.isRestored) {
+      all.log("warn", "The file with the node's identity was damaged or missing. It was restored from the checkpoint", {
+        path: `${directory}/${META_FILE}`,
+      });
+    }
     let manifest = await readManifest(io, directory, deadline);
     if (manifest === "damaged") {
       all.log("warn", `The checkpoint is damaged: ${REBUILD}`, { path: `${directory}/${MANIFEST_FILE}` });
       manifest = null;
-    } else if (manifest === null && !claim.isNew && claim.meta.repair !== "wal") {
+    } else if (manifest === null && !claim.isNew) {
       all.log("warn", `The checkpoint is missing: ${REBUILD}`, { path: `${directory}/${MANIFEST_FILE}` });
     }
     const storage = new NodeStorage(io, all, directory, claim);

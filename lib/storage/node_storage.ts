@@ -4,7 +4,7 @@ import type { TopicIdPartition, Uuid } from "../protocol/ids.ts";
 import { Checkpoint } from "./checkpoint/checkpoint.ts";
 import { Repairs } from "./damage/repairs.ts";
 import { Scrubber } from "./damage/scrubber.ts";
-import { type DataDirectory, type DirectoryMeta, topicDirectoryName } from "./directory/data_directory.ts";
+import { type DataDirectory, type DirectoryMeta, identityOf, topicDirectoryName } from "./directory/data_directory.ts";
 import { DiskFull } from "./errors.ts";
 import { syncFreshDirectories } from "./checkpoint/fresh_directories.ts";
 import { FileCache } from "./directory/file_cache.ts";
@@ -21,6 +21,7 @@ import { StoredRaft } from "./raft/raft_store.ts";
 import { Patience } from "./patience.ts";
 import { PendingDeletions } from "./cleanup/pending_deletions.ts";
 import { recover } from "./checkpoint/recovery.ts";
+import { salvage } from "./checkpoint/salvage.ts";
 import { DEFAULT_LOG_SETTINGS, type StorageSettings } from "./settings.ts";
 import { DiskSpaceMonitor, type SpaceListener } from "./directory/disk_space_monitor.ts";
 import type { Backpressure, DamageReport, LogSettings, OtherReplicas, Storage, StorageHealth, StorageStats } from "./types.ts";
@@ -116,6 +117,7 @@ export class NodeStorage implements Storage {
       io,
       directory,
       raft: this.raft,
+      identity: () => settings.isInCluster ? identityOf(claim.meta) : undefined,
       settings,
       logs: () => this.#logs.values(),
       find: (topicId, partition) => this.log(topicId, partition),
@@ -305,7 +307,8 @@ export class NodeStorage implements Storage {
   /** @internal Called once by `openStorage`. */
   async start(manifest: Manifest | null): Promise<void> {
     const startedAt = this.#io.clock.mono();
-    const recovered = await recover({
+    const isSalvage = this.identity.repair === "wal";
+    const recovered = await (isSalvage ? salvage : recover)({
       io: this.#io,
       nodeId: this.#settings.nodeId,
       topicsDirectory: `${this.#directory}/topics`,
@@ -354,7 +357,8 @@ export class NodeStorage implements Storage {
       if (manifest !== null) this.#checkpoint.restore(manifest, at);
       this.#checkpoint.committed(replayedBytes, replayedAppends);
     }
-    if (replayedFrames === 0 && manifest !== null) await this.#checkpoint.writeStart({ ...at });
+    if (isSalvage) { for (const log of this.#logs.values()) this.#checkpoint.changed(log); }
+    else if (replayedFrames === 0 && manifest !== null) await this.#checkpoint.writeStart({ ...at });
     else if (manifest === null || this.#checkpoint.delaysStart) await this.#checkpoint.run();
     for (const generation of oldGenerations) await this.#walFiles.free(generation);
     const replayed = { frames: replayedFrames, bytes: replayedBytes, ms: Math.round(this.#io.clock.mono() - startedAt) };
@@ -369,7 +373,7 @@ export class NodeStorage implements Storage {
     await this.raft.demote(this.#io.deadlines.in("raft.demote", FILE_MS));
     // The checkpoint keeps later starts from replaying the Raft entries that the repair has skipped.
     if (!await this.#checkpoint.run()) throw this.#wal!.failure ?? new IoFailed("write", this.#directory, "ENOSPC");
-    await this.#claim.endRepair(this.#io.deadlines.in("storage.repair", FILE_MS));
+    await this.#claim.endRepair(this.#generations[0]!, this.#io.deadlines.in("storage.repair", FILE_MS));
   }
 
   /**

@@ -9,7 +9,7 @@ export type StorageLog = (level: "info" | "warn" | "error", event: string, prope
  * The kind of repair that a data directory needs before its node recovers from the other nodes (decision 35). After any repair, the node
  * may not vote until it has caught up.
  * - `outdated`: the directory is an old copy. It keeps all files, but gets a new id, so that its replicas count as out of sync.
- * - `wal`: the WAL is damaged. The directory gets a new id, and the logs are rebuilt from their segments.
+ * - `wal`: the WAL is damaged. The directory gets a new id, and the logs keep their intact records.
  * - `raft`: Raft's files are damaged. The node copies the metadata again, and its replicas are not affected.
  * - `forked`: the cluster has continued without this node's metadata. The directory gets a new id, and the node copies the metadata again.
  */

@@ -142,7 +142,7 @@ test("a damaged write-ahead log", async () => {
   writeFileSync(path, bytes);
   await start([1]);
   await healthy();
-  expect(readdirSync(join(dataOf(1), "damaged")).sort()).toEqual(["checkpoint", "wal"]);
+  expect(readdirSync(join(dataOf(1), "damaged"))).toEqual([expect.stringMatching(/^wal-/)]);
 });
 
 test("the last node is rescued, and has all acknowledged records", async () => {

@@ -1,6 +1,7 @@
 /** A node of a cluster whose WAL, checkpoint or Raft files are damaged when it starts. */
 import { expect, test } from "bun:test";
 import { Admin, Producer } from "../../lib/connect.ts";
+import { nodeId } from "../../lib/protocol/mod.ts";
 import { DIRECTORY, TestCluster } from "../support/cluster.ts";
 import { changeByte, namesIn } from "../support/files.ts";
 import { allInSync, createTopic, inEachPartition, readAll, startWithOrders, write } from "./orders.ts";
@@ -25,7 +26,7 @@ test("a damaged WAL is set aside, and the node copies its records from the other
   await allInSync(cluster);
   await damageWal(cluster);
   await cluster.start(1);
-  expect(await setAside(cluster)).toEqual(["checkpoint", "wal"]);
+  expect(await setAside(cluster)).toEqual([expect.stringMatching(/^wal-/)]);
   await allInSync(cluster);
   cluster.kill(1);
   await cluster.start(1);
@@ -37,17 +38,35 @@ test("a damaged WAL is set aside, and the node copies its records from the other
   expect(await readAll(cluster)).toEqual(inEachPartition("in a segment", "damaged", "later"));
 });
 
-test("a damaged WAL stops the start if it has the only copy of a partition, until that topic is deleted", async () => {
+test("a node with a damaged WAL starts although it has the only copy of a partition, and an election finds all its records", async () => {
   await using cluster = await startWithOrders();
   await createTopic(cluster, "single", [[1]]);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  await producer.send({ topic: "single", value: "before" });
+  await write(cluster, "damaged");
+  await producer.send({ topic: "single", value: "after" });
   await damageWal(cluster);
-  await expect(cluster.start(1)).rejects.toThrow(/is damaged at byte .* Nothing was changed\. No other node has all records of single-0\./);
-  expect(await namesIn(cluster.disk(1), DIRECTORY)).not.toContain("damaged");
-
-  const { controller, services } = cluster.node(2);
-  await controller.deleteTopics([{ name: "single" }], services.io.deadlines.in("test", 30_000));
-  await cluster.start(1);
+  const { controller } = await cluster.start(1);
   await allInSync(cluster);
+  expect(controller.image.topics.get("single")!.partitions).toMatchObject([{ leader: -1 }]);
+  expect(endOn(cluster, 1, "single")).toBe(2);
+
+  await using admin = await Admin.connect({ bootstrapServers: cluster.bootstrapServers });
+  await admin.electLeaders([{ topic: "single", partition: 0 }], { isUnclean: true });
+  expect(await producer.send({ topic: "single", value: "elected" })).toMatchObject({ offset: 2 });
+});
+
+test("a node that has joined restores its identity and its list of nodes, and keeps its partitions", async () => {
+  await using cluster = await startWithOrders();
+  const { directoryId } = (await cluster.join({ "node.id": "" })).controller.image.nodes.get(nodeId(4))!;
+  await createTopic(cluster, "single", [[4]]);
+  for (const name of ["meta.json", "nodes"]) {
+    cluster.kill(4);
+    await changeByte(cluster.disk(4), `${DIRECTORY}/${name}`, () => 20);
+    const { image } = (await cluster.start(4, { "node.id": "" })).controller;
+    expect(image.brokers.get(nodeId(4))).toMatchObject({ directoryId });
+    expect(image.topics.get("single")!.partitions).toMatchObject([{ leader: 4 }]);
+  }
 });
 
 test.each(["stop", "kill"] as const)("damaged Raft files are set aside after a %s, and the node keeps all its records", async (end) => {
@@ -69,7 +88,7 @@ test.each(["stop", "kill"] as const)("damaged Raft files are set aside after a %
   expect(endOn(cluster, 1, "single")).toBe(1);
 });
 
-test.each(["checkpoint", "peers"])("a damaged file %s is written again", async (name) => {
+test.each(["checkpoint", "peers", "nodes", "meta.json"])("a damaged file %s is written again", async (name) => {
   await using cluster = await startWithOrders();
   await write(cluster, "a");
   await cluster.stop(1);

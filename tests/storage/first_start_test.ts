@@ -4,7 +4,7 @@ import { unpooled } from "../../lib/io/mod.ts";
 import { Machine, Network, PageCacheDisk, World } from "../../lib/sim/mod.ts";
 import { openStorage, startupRollback, type Storage } from "../../lib/storage/mod.ts";
 import { OneMachine } from "../sim/one_machine.ts";
-import { batch, DIRECTORY, id, logSettings, SETTINGS } from "./setup.ts";
+import { append, batch, deadline, DIRECTORY, durable, id, logSettings, SETTINGS, testIo } from "./setup.ts";
 
 test("after a first start that was killed, acknowledged records survive a power loss", () => {
   let killed = 0;
@@ -70,4 +70,50 @@ test("a node starts after a power loss that follows the cleanup of a failed firs
     one.end("power");
     expect(one.run(openStorage(one.start(), SETTINGS, DIRECTORY))).not.toBeNull();
   }
+});
+
+test.each(["process", "power"] as const)("a failed first start is removed completely or not at all if the %s ends meanwhile", (kind) => {
+  let removed = 0;
+  for (let seed = 1; seed <= 100; seed++) {
+    const one = new OneMachine(seed);
+    const io = one.start();
+    const later = deadline(io);
+    if (seed % 2 === 0) one.run(io.disk.makeDirectory(DIRECTORY, later));
+    const rollback = one.run(startupRollback(io, DIRECTORY, later))!.value;
+    const first = one.run(openStorage(io, SETTINGS, DIRECTORY))!.value;
+    one.run(first.raft.persist({ term: 7, votedFor: null, commit: 0 }, [], later));
+    one.run(first.close(later));
+    void rollback.takeBack();
+    one.world.run(one.world.now + 0.01 * 1.07 ** seed);
+    one.end(kind);
+    const { identity, raft } = one.run(openStorage(one.start(), SETTINGS, DIRECTORY))!.value;
+    const isNew = identity.directoryId !== first.identity.directoryId;
+    expect([seed, raft.recovered.hardState?.term]).toEqual([seed, isNew ? undefined : 7]);
+    if (isNew) removed++;
+  }
+  expect(removed).toBeGreaterThan(20);
+});
+
+test.each(["retention", "DeleteRecords", "a reset"])("a log that %s has emptied keeps its offsets without a checkpoint", async (cause) => {
+  const io = testIo();
+  let storage = await openStorage(io, SETTINGS, DIRECTORY);
+  for (const end of [1, 2]) {
+    const log = storage.createLog(id(1), logSettings({ retentionMs: 1_000 }));
+    if (cause === "a reset") await log.resetTo(end, deadline(io));
+    else await durable(log, append(log, batch("old")));
+    if (cause === "DeleteRecords") await log.advanceLogStart(end, deadline(io));
+    io.clock.pass(2_000);
+    await storage.maintain();
+    // After the second stop, the WAL has no entry of the log.
+    for (const _ of [1, 2]) {
+      await storage.close(deadline(io));
+      storage = await openStorage(io, SETTINGS, DIRECTORY);
+      await storage.inspected;
+    }
+    await storage.close(deadline(io));
+    await io.disk.removeFile(`${DIRECTORY}/checkpoint`, deadline(io));
+    storage = await openStorage(io, SETTINGS, DIRECTORY);
+    expect(storage.log(id(1).topicId, 0)).toMatchObject({ logStartOffset: end, logEndOffset: end, offlineReason: null });
+  }
+  await storage.close(deadline(io));
 });

@@ -3,7 +3,7 @@
  * start, because a node that cannot start needs a diagnosis most.
  */
 import type { FactExchange } from "../../controller/mod.ts";
-import type { Io } from "../../io/mod.ts";
+import { type Io, stopIfBroken } from "../../io/mod.ts";
 import { VERSION } from "../../version.ts";
 import { BrokerFactsReader, type BrokerParts } from "./broker_facts.ts";
 import { type ClusterFacts, type NodeFacts, RESTORING } from "./facts.ts";
@@ -23,8 +23,8 @@ const ANSWER_MS = 2_000;
 export class FactCollector {
   readonly io: Io;
   readonly #settings: { readonly nodeId: number };
-  /** Why the node has not joined its cluster yet, or null. */
-  joinProblem: string | null = null;
+  /** Why the start waits before the node has opened its data, or null. */
+  startProblem: string | null = null;
   /** Whether the start waits for the restore of the cluster. */
   isRestoring = false;
   #others: OtherNodes | null = null;
@@ -34,6 +34,10 @@ export class FactCollector {
   constructor(io: Io, settings: { readonly nodeId: number }) {
     this.io = io;
     this.#settings = settings;
+  }
+
+  get nodeId(): number {
+    return this.#settings.nodeId;
   }
 
   /** Includes the other nodes from now on. */
@@ -50,7 +54,7 @@ export class FactCollector {
   /** Returns why the node is still starting. */
   waitsFor(): string {
     if (this.isRestoring) return RESTORING;
-    return this.#others?.waitsFor() ?? this.joinProblem ?? "it is recovering its data";
+    return this.#others?.waitsFor() ?? this.startProblem ?? "it is recovering its data";
   }
 
   async collect(): Promise<ClusterFacts> {
@@ -61,14 +65,17 @@ export class FactCollector {
   }
 
   async #own(): Promise<NodeFacts> {
-    const broker = await this.#broker?.read() ?? null;
+    const read = await this.#broker?.read().then((broker) => ({ broker }), (error: unknown) => {
+      stopIfBroken(this.io, error);
+      return { broker: null, failure: String(error) };
+    });
     const unreachable = this.#others?.commands.facts.others.flatMap((node) => {
       const cause = this.#others!.raft.problemOf(node);
       return cause === null ? [] : [{ node, cause }];
     });
     const withoutLargePackets = this.#others?.network.withoutLargePackets() ?? [];
-    const waitsFor = broker === null ? this.waitsFor() : null;
-    return { wallMs: this.io.clock.wall(), unreachable: unreachable ?? [], withoutLargePackets, waitsFor, broker };
+    const waitsFor = read === undefined ? this.waitsFor() : null;
+    return { wallMs: this.io.clock.wall(), unreachable: unreachable ?? [], withoutLargePackets, waitsFor, broker: null, ...read };
   }
 
   async #ask(id: number): Promise<ClusterFacts["nodes"][number]> {

@@ -56,7 +56,9 @@ export interface NodeFacts {
   readonly withoutLargePackets?: readonly number[];
   /** The reason why the node is still starting. Null after the start. */
   readonly waitsFor: string | null;
-  /** Null during the start. */
+  /** The reason why the facts of the broker could not be read. */
+  readonly failure?: string;
+  /** Null during the start, and after a `failure`. */
   readonly broker: BrokerFacts | null;
 }
 

@@ -11,15 +11,7 @@ import {
 import type { HostProcess } from "../../io/real/process.ts";
 import { createRealIo, realClock } from "../../io/real/mod.ts";
 import { broken, DeadlineExceeded, IoFailed } from "../../io/mod.ts";
-import {
-  NotController,
-  RepairPostponed,
-  type RunningNode,
-  SettingsRefused,
-  StartInterrupted,
-  startNode,
-  tlsProblems,
-} from "../../node/mod.ts";
+import { NotController, type RunningNode, SettingsRefused, StartInterrupted, startNode, tlsProblems } from "../../node/mod.ts";
 import { slowChecksums, toNumberOrInfinity } from "../../protocol/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";
 import { configureLog, type LogFormat, type LogLevel, logOf, LogRing } from "../../telemetry/mod.ts";
@@ -200,9 +192,9 @@ export function refuse(host: Pick<HostProcess, "writeError" | "exit">, error: un
     host.writeError(`Cannot start: ${error.message}\n`);
     host.exit(ExitCode.internal);
   }
-  if (error instanceof CorruptLog || error instanceof RepairPostponed) {
+  if (error instanceof CorruptLog) {
     host.writeError(`${error.message}\n`);
-    host.exit(error instanceof CorruptLog ? ExitCode.damaged : ExitCode.internal);
+    host.exit(ExitCode.damaged);
   }
   if (error instanceof IoFailed) {
     host.writeError(`${error.message}${adviceFor(error, config)}\n`);

@@ -203,7 +203,6 @@ export class Nodes {
       const others = fault.othersDownMs === 0 ? [] : this.#nodes.filter((node) => node.disk !== disk);
       for (const other of others) other.supervised.apply({ ...fault, kind: "kill", forMs: fault.othersDownMs });
     } else {
-      supervised.needsOthersToStart = true;
       damageStartFiles(disk, fault.kind);
     }
   }

@@ -4,7 +4,7 @@
  */
 import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
 import { NodeSettings } from "../../config/mod.ts";
-import { type NodeTuning, RepairPostponed, type RunningNode, startNode } from "../../node/mod.ts";
+import { type NodeTuning, type RunningNode, startNode } from "../../node/mod.ts";
 import { CorruptLog, DataDirectoryRefused, StorageFailed } from "../../storage/mod.ts";
 import type { ProcessMeter } from "../../admin/mod.ts";
 import type { Exit, Incarnation, Machine } from "../machine.ts";
@@ -41,8 +41,6 @@ export class SupervisedNode {
   readonly #onStarted: (node: RunningNode) => void;
   /** True if a fault has damaged data on disk. */
   #isDamaged = false;
-  /** True if a file that the node needs for its start is damaged. The start then fails while the other nodes do not answer. */
-  needsOthersToStart = false;
   /** True if an old copy of a disk may fork the metadata. A running node exits when it finds that. */
   mayFindFork = false;
   /** A node checks a bucket that is new to its cluster, and does not start if that fails. */
@@ -238,8 +236,7 @@ export class SupervisedNode {
       this.#isGivenUp = true;
       return this.machine.end("process");
     }
-    const isUnanswered = this.needsOthersToStart && error instanceof RepairPostponed;
-    const isExplained = isUnanswered || this.needsStoreToStart && isStoreError(error) ||
+    const isExplained = this.needsStoreToStart && isStoreError(error) ||
       isDiskError(error) && this.#expectedExits.explain(messageOf(error), this.#world.now);
     if (!isExplained) this.#world.fail(`The node refused to start: ${textOf(error)}`);
     this.machine.end("process");

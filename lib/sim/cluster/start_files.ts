@@ -3,7 +3,7 @@ import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, readFrameHeader } from "../../stor
 import { DIRECTORY } from "../broker/supervised_node.ts";
 import type { PageCacheDisk } from "../disk/disk.ts";
 
-const START_FILE = /\.wal$|\/(?:checkpoint|peers|raft\/state|raft\/snapshot)$/;
+const START_FILE = /\.wal$|\/(?:checkpoint|peers|nodes|meta\.json|raft\/state|raft\/snapshot)$/;
 
 export function damageStartFiles(disk: PageCacheDisk, kind: "startFileRot" | "lastFrameRot" | "lostCheckpoint"): void {
   if (kind === "startFileRot") return disk.flipBit((path) => START_FILE.test(path));

@@ -62,6 +62,7 @@ export function checkLeftovers(run: StorageRun, phase: Phase): void {
         for (const file of await list(`${path}/${name}`)) {
           // Files that are marked as deleted may remain for a while.
           if (file.name.endsWith(".deleted") || SEGMENT_FILE.test(file.name) && bases.has(parseInt(file.name))) continue;
+          if (file.name.endsWith(".start") && parseInt(file.name) <= log.logStartOffset) continue;
           if (log.offlineReason === null) throw new Violation(`The file "${path}/${name}/${file.name}" belongs to no segment`);
         }
       }

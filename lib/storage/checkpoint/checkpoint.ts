@@ -23,6 +23,7 @@ export interface CheckpointDependencies {
     StorageSettings,
     "checkpointWalBytes" | "checkpointMs" | "recoveryWalBytesMax" | "replayAppendBytes" | "closingLogsMax"
   >;
+  identity(): Manifest["identity"];
   logs(): Iterable<StoredLog>;
   find(topicId: Uuid, partition: number): StoredLog | null;
   walPosition(): WalPosition;
@@ -320,8 +321,8 @@ export class Checkpoint {
   }
 
   #save(wal: WalPosition, clean: boolean, logs: Iterable<string>, sequence = this.#dependencies.walPosition().sequence): Promise<void> {
-    const { io, directory, raft, brokerEpoch } = this.#dependencies;
-    const head = { wal, clean, brokerEpoch: clean ? brokerEpoch() : undefined, sequence, raftIndex: raft.savedIndex };
+    const { io, directory, raft, brokerEpoch, identity } = this.#dependencies;
+    const head = { wal, clean, brokerEpoch: clean ? brokerEpoch() : undefined, sequence, raftIndex: raft.savedIndex, identity: identity() };
     return writeManifest(io, directory, { ...head, logs }, this.#deadline("checkpoint.write"));
   }
 

@@ -28,6 +28,8 @@ export interface Manifest {
    * The node refuses to start if those files end before this index.
    */
   readonly raftIndex?: number;
+  /** Copy of `meta.json`, from which a node of a cluster restores that file. */
+  readonly identity?: object | undefined;
   readonly logs: readonly SerializedLog[];
 }
 

@@ -4,10 +4,11 @@
  * between checking and replaying. The rest is read twice.
  */
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
-import type { Uuid } from "../../protocol/ids.ts";
+import type { TopicIdPartition, Uuid } from "../../protocol/ids.ts";
 import { readAll } from "../directory/file_cache.ts";
 import type { StoredLog } from "../log/partition_log.ts";
 import type { SerializedLog } from "../log/serialized_log.ts";
+import { type LogFiles, logFilesIn } from "../log/segments/segment_store.ts";
 import type { Manifest } from "./manifest.ts";
 import type { StoredRaft } from "../raft/raft_store.ts";
 import { forEachEntry, type LogChange, type LogStateEntry, type LogWalEntry } from "../wal/entry.ts";
@@ -176,10 +177,11 @@ async function startOf({ io, files }: RecoveryDependencies, generation: number):
  * Collects the latest state of each log from the WAL. A commit writes such a state when its batches go directly to the segments
  * (`large_commits.ts`). The state supersedes the checkpoint and the log's earlier WAL entries.
  */
-class LogStates {
+export class LogStates {
   readonly #latest = new Map<string, { readonly state: Uint8Array; readonly sequence: number }>();
   /** For each log, the frame with its latest truncation or deletion, and the latest such frame that a swap follows. */
   readonly #cuts = new Map<string, { readonly latest: number; readonly beforeSwap: number }>();
+  readonly #swapped = new Set<string>();
 
   add({ topicId, partition, state }: LogStateEntry, sequence: number): void {
     // Copy the state, because the frame may not stay in memory.
@@ -197,9 +199,15 @@ class LogStates {
         const key = `${topicId}/${partition}`;
         const { latest = -1, beforeSwap = -1 } = this.#cuts.get(key) ?? {};
         this.#cuts.set(key, kind === "swap" ? { latest, beforeSwap: latest } : { latest: sequence, beforeSwap });
-        if (kind === "swap") this.#latest.delete(key);
+        if (kind !== "swap") return;
+        this.#latest.delete(key);
+        this.#swapped.add(key);
       },
     });
+  }
+
+  hasSwap({ topicId, partition }: StoredLog): boolean {
+    return this.#swapped.has(`${topicId}/${partition}`);
   }
 
   /** Returns the last frame that the replay must skip for a rebuilt log, or -1. */
@@ -222,10 +230,10 @@ class LogStates {
   }
 }
 
-type AppendEntry = Extract<LogWalEntry, { kind: "append" }>;
+export type AppendEntry = Extract<LogWalEntry, { kind: "append" }>;
 
 /** Applies the entries of the WAL to the logs and to Raft. */
-class Replay {
+export class Replay {
   readonly #dependencies: RecoveryDependencies;
   readonly #hasCheckpoint: boolean;
   /** Logs with replayed entries. */
@@ -280,6 +288,12 @@ class Replay {
       if (entry.kind === "append") this.#append(entry, staysValid, sequence);
       else await this.#change(entry, sequence);
     }
+  }
+
+  /** Replays a single entry, whose bytes need not stay valid. */
+  async entry(entry: LogWalEntry, sequence: number): Promise<void> {
+    if (entry.kind === "append") this.#append(entry, false, sequence);
+    else if (entry.kind !== "swap" || this.#hasCheckpoint) await this.#change(entry, sequence);
   }
 
   /** Replays the collected appends, one log after another. Call this before any other change to a log. */
@@ -351,23 +365,38 @@ class Replay {
 
 /** Rebuilds all logs without a checkpoint: finds them by their directories and reads all their segments. */
 async function rebuildLogs(dependencies: RecoveryDependencies, states: LogStates): Promise<void> {
+  for (const { topicId, partition, ...files } of await logDirectories(dependencies)) {
+    // Skip logs that were already restored from their state in the WAL.
+    if (dependencies.find(topicId, partition) !== null) continue;
+    dependencies.io.coveragePoint("storage.recovery.rebuild");
+    const log = dependencies.open(topicId, partition, true);
+    log.recoveredTo = states.skippedTo(log);
+    await rebuildLog(log, files);
+  }
+}
+
+export async function rebuildLog(log: StoredLog, { bases, starts }: LogFiles): Promise<void> {
+  if (bases.length > 0) return await log.repair.rebuild(bases);
+  await log.replayStart(starts.at(-1)!);
+  log.unverified = "start";
+}
+
+/** Returns the logs that have files. */
+export async function logDirectories(dependencies: RecoveryDependencies): Promise<readonly (TopicIdPartition & LogFiles)[]> {
   const { io, topicsDirectory } = dependencies;
+  const logs = [];
   for (const topic of await listOrNothing(dependencies, topicsDirectory)) {
     if (topic.kind !== "directory" || !isUuidDirectory(topic.name)) continue;
     const topicDirectory = `${topicsDirectory}/${topic.name}`;
     for (const { name, kind } of await listOrNothing(dependencies, topicDirectory)) {
       if (kind !== "directory" || !/^\d+$/.test(name)) continue;
-      const files = await io.disk.list(`${topicDirectory}/${name}`, deadlineOf(dependencies, "log.list"));
-      const bases = files.flatMap((file) => /^\d{20}\.log$/.test(file.name) ? [parseInt(file.name)] : []);
-      const topicId = uuidOfDirectory(topic.name);
-      // Skip logs that were already restored from their state in the WAL.
-      if (bases.length === 0 || dependencies.find(topicId, Number(name)) !== null) continue;
-      io.coveragePoint("storage.recovery.rebuild");
-      const log = dependencies.open(topicId, Number(name), true);
-      log.recoveredTo = states.skippedTo(log);
-      await log.repair.rebuild(bases);
+      const files = logFilesIn(await io.disk.list(`${topicDirectory}/${name}`, deadlineOf(dependencies, "log.list")));
+      if (files.bases.length + files.starts.length > 0) {
+        logs.push({ topicId: uuidOfDirectory(topic.name), partition: Number(name), ...files });
+      }
     }
   }
+  return logs;
 }
 
 async function listOrNothing(dependencies: RecoveryDependencies, path: string) {

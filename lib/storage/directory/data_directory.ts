@@ -1,9 +1,9 @@
 /** Locks the data directory and checks its format version, node id and cluster id. Error messages include advice for the operator. */
-import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
+import { type Deadline, invariant, type Io, IoFailed } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes, uuidToBytes } from "../../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import { DataDirectoryRefused, RESTORE_ADVICE } from "../errors.ts";
-import { MANIFEST_FILE } from "../checkpoint/manifest.ts";
+import { readManifest } from "../checkpoint/manifest.ts";
 import { type DirectoryRepair, isInCluster, type StorageSettings } from "../settings.ts";
 
 /** Version of the directory's format. Increased with each change that older versions of Barnabas would misread. */
@@ -12,15 +12,10 @@ export const FORMAT_VERSION = 2;
 const JOINING = -1;
 export const META_FILE = "meta.json";
 export const LOCK_FILE = "lock";
-/** Folder for the files that the latest repair has set aside. The node never reads them. */
+/** Name of `meta.json` from the moment at which a failed first start begins to remove its files. */
+const UNFINISHED_FILE = "unfinished";
+/** Folder for the files that repairs have set aside. The node never reads them. */
 export const DAMAGED_FOLDER = "damaged";
-
-const SET_ASIDE: Readonly<Record<DirectoryRepair, readonly string[]>> = {
-  outdated: [],
-  wal: ["wal", MANIFEST_FILE],
-  raft: ["raft"],
-  forked: ["raft"],
-};
 
 export interface DirectoryMeta {
   readonly formatVersion: number;
@@ -36,14 +31,19 @@ export interface DirectoryMeta {
   readonly isNew?: boolean;
 }
 
+/** Returns the fields that stay true after a start. */
+export const identityOf = ({ repair: _repair, isNew: _isNew, ...identity }: DirectoryMeta): DirectoryMeta => identity;
+
 export interface DataDirectory {
   readonly meta: DirectoryMeta;
   /** Whether this start initialized the directory. */
   readonly isNew: boolean;
+  /** Whether this start has restored `meta.json` from the checkpoint. */
+  readonly isRestored: boolean;
   /** Saves the cluster id if the directory has none yet. @throws {DataDirectoryRefused} if the directory belongs to another cluster. */
   setClusterId(clusterId: Uuid, deadline: Deadline): Promise<void>;
-  /** Records that the repair is complete. */
-  endRepair(deadline: Deadline): Promise<void>;
+  /** Records that the repair is complete. @param generation the first WAL file that the checkpoint needs. */
+  endRepair(generation: number, deadline: Deadline): Promise<void>;
   /**
    * Checks that the directory and its `meta.json` still exist.
    * @throws {DataDirectoryRefused} if they were removed while the node was running.
@@ -65,13 +65,14 @@ export async function claimDataDirectory(
   const { nodeId, clusterId, voters, repair: newRepair } = settings;
   const lock = await lockDirectory(io, directory, deadline);
   try {
-    const found = await readMeta(io, directory, deadline);
+    const { meta: found, state } = await readMeta(io, directory, deadline);
+    if (state === "unfinished") await removeUnfinished(io, directory, deadline);
     if (found !== null) check(found, directory, { nodeId, clusterId, voters });
     const keepsId = newRepair === null || newRepair === "raft";
     const directoryId = (keepsId ? found?.directoryId : undefined) ?? uuidFromBytes(io.random("directory").bytes(16));
     const repair = newRepair ?? found?.repair;
-    const isFirstDamage = found?.repair === undefined && newRepair !== null && newRepair !== "outdated";
-    if (isFirstDamage) await io.disk.removeDirectory(`${directory}/${DAMAGED_FOLDER}`, deadline);
+    // A controller has just answered, so the other nodes have all metadata of an earlier damage.
+    if (newRepair === "raft" && found?.repair !== "raft") await io.disk.removeDirectory(`${directory}/${DAMAGED_FOLDER}/raft`, deadline);
     let meta: DirectoryMeta = {
       formatVersion: FORMAT_VERSION,
       nodeId,
@@ -84,13 +85,16 @@ export async function claimDataDirectory(
     // Sync the parent directory before `meta.json` is created. Later starts find `meta.json` and skip this sync.
     if (found === null) await syncParent(io, directory, deadline);
     const isCurrent = found?.formatVersion === FORMAT_VERSION && found.clusterId === meta.clusterId && found.directoryId === directoryId;
-    if (!isCurrent || found.isNew || newRepair !== null) await save(deadline);
-    if (repair !== undefined) await setAside(io, directory, SET_ASIDE[repair], deadline);
+    if (!isCurrent || found.isNew || newRepair !== null || state === "restored") await save(deadline);
+    if (repair === "raft") await setRaftAside(io, directory, "raft", deadline);
+    // No other node has this metadata, so no later repair may replace it.
+    if (repair === "forked") await setRaftAside(io, directory, `forked-${uuidToBytes(directoryId).toHex()}`, deadline);
     return {
       get meta() {
         return meta;
       },
       isNew: found === null || found.isNew === true,
+      isRestored: state === "restored",
       async setClusterId(id, deadline) {
         const hasNewVoters = meta.voters === undefined && isInCluster(settings);
         if (meta.clusterId === id && !hasNewVoters) return;
@@ -98,9 +102,9 @@ export async function claimDataDirectory(
         meta = { ...meta, clusterId: id, ...(hasNewVoters ? { voters: voters ?? [nodeId] } : {}) };
         await save(deadline);
       },
-      async endRepair(deadline) {
-        const { repair: _, ...rest } = meta;
-        meta = rest;
+      async endRepair(generation, deadline) {
+        if (meta.repair === "wal") await setWalAside(io, directory, generation, deadline);
+        meta = identityOf(meta);
         await save(deadline);
       },
       async verify(deadline) {
@@ -143,27 +147,58 @@ export async function claimForJoin(io: Io, directory: string, deadline: Deadline
 const writeMeta = (io: Io, directory: string, meta: DirectoryMeta, deadline: Deadline): Promise<void> =>
   replaceFile(io, directory, META_FILE, [new TextEncoder().encode(JSON.stringify(meta))], deadline);
 
-/** Moves files and folders of the data directory into `DAMAGED_FOLDER`. */
-async function setAside(io: Io, directory: string, names: readonly string[], deadline: Deadline): Promise<void> {
-  if (names.length === 0) return;
+async function setRaftAside(io: Io, directory: string, target: string, deadline: Deadline): Promise<void> {
   const folder = `${directory}/${DAMAGED_FOLDER}`;
+  const has = async (path: string, wanted: string) => (await io.disk.list(path, deadline)).some(({ name }) => name === wanted);
   await io.disk.makeDirectory(folder, deadline);
-  const moved = await io.disk.list(folder, deadline);
-  for (const { name, kind } of await io.disk.list(directory, deadline)) {
-    if (!names.includes(name)) continue;
-    const path = `${directory}/${name}`;
-    // If the name was already moved, an interrupted repair has created it again.
-    if (!moved.some((entry) => entry.name === name)) await io.disk.rename(path, `${folder}/${name}`, deadline);
-    else if (kind === "directory") await io.disk.removeDirectory(path, deadline);
-    else await io.disk.removeFile(path, deadline);
+  // If the folder was already moved, an interrupted repair may have created it again.
+  if (await has(folder, target)) await io.disk.removeDirectory(`${directory}/raft`, deadline);
+  else if (await has(directory, "raft")) await io.disk.rename(`${directory}/raft`, `${folder}/${target}`, deadline);
+  for (const path of [folder, directory]) await io.disk.syncDirectory(path, deadline);
+}
+
+/** Moves the WAL files before `generation` to a folder of their own. They may have the only copy of records, so no repair removes them. */
+async function setWalAside(io: Io, directory: string, generation: number, deadline: Deadline): Promise<void> {
+  const [wal, damaged] = [`${directory}/wal`, `${directory}/${DAMAGED_FOLDER}`];
+  const folder = `${damaged}/wal-${new Date(io.clock.wall()).toISOString().replace(/[-:.]/g, "")}-${generation}`;
+  await io.disk.makeDirectory(folder, deadline);
+  for (const path of [damaged, directory]) await io.disk.syncDirectory(path, deadline);
+  for (const { name } of await io.disk.list(wal, deadline)) {
+    if (name.endsWith(".wal") && parseInt(name) < generation) await io.disk.rename(`${wal}/${name}`, `${folder}/${name}`, deadline);
   }
-  await io.disk.syncDirectory(folder, deadline);
+  for (const path of [folder, wal]) await io.disk.syncDirectory(path, deadline);
+}
+
+/**
+ * Removes the files of a failed first start, except the lock file. The caller must hold the lock. After a crash, the directory is either
+ * complete or marked as unfinished, and the next start then finishes the removal.
+ */
+export async function removeFirstStart(io: Io, directory: string, deadline: Deadline): Promise<void> {
+  const names = (await io.disk.list(directory, deadline)).map(({ name }) => name);
+  if (names.includes(META_FILE)) {
+    // A rename needs no free space.
+    await io.disk.rename(`${directory}/${META_FILE}`, `${directory}/${UNFINISHED_FILE}`, deadline);
+    await removeUnfinished(io, directory, deadline);
+  } else if (names.includes(`${META_FILE}.tmp`)) await io.disk.removeFile(`${directory}/${META_FILE}.tmp`, deadline);
+}
+
+async function removeUnfinished(io: Io, directory: string, deadline: Deadline): Promise<void> {
+  await io.disk.syncDirectory(directory, deadline);
+  const entries = await io.disk.list(directory, deadline);
+  const has = (wanted: string) => entries.some(({ name }) => name === wanted);
+  invariant(has(UNFINISHED_FILE) && !has(META_FILE), "only a directory that is marked as unfinished is emptied");
+  for (const { name, kind } of entries) {
+    if (kind === "directory") await io.disk.removeDirectory(`${directory}/${name}`, deadline);
+    else if (name !== LOCK_FILE && name !== UNFINISHED_FILE) await io.disk.removeFile(`${directory}/${name}`, deadline);
+  }
+  await io.disk.syncDirectory(directory, deadline);
+  await io.disk.removeFile(`${directory}/${UNFINISHED_FILE}`, deadline);
   await io.disk.syncDirectory(directory, deadline);
 }
 
 /** Returns the identity of a data directory without locking it, or null if it is empty. @throws {DataDirectoryRefused} */
 export function readIdentity(io: Io, directory: string, deadline: Deadline): Promise<DirectoryMeta | null> {
-  return readMeta(io, directory, deadline).catch((error: unknown) => {
+  return readMeta(io, directory, deadline).then(({ meta }) => meta, (error: unknown) => {
     if (error instanceof IoFailed && error.code === "ENOENT") return null;
     throw error instanceof IoFailed ? refusedBySystem(directory, error) : error;
   });
@@ -196,23 +231,35 @@ async function syncParent(io: Io, directory: string, deadline: Deadline): Promis
   }
 }
 
-async function readMeta(io: Io, directory: string, deadline: Deadline): Promise<DirectoryMeta | null> {
+/** Reads `meta.json`, or else its copy in the checkpoint. `meta` is null if the directory has no data. */
+async function readMeta(
+  io: Io,
+  directory: string,
+  deadline: Deadline,
+): Promise<{ readonly meta: DirectoryMeta | null; readonly state?: "unfinished" | "restored" }> {
+  const isMeta = (found: Partial<DirectoryMeta> | null | undefined): found is DirectoryMeta => typeof found?.formatVersion === "number";
   const bytes = await readWholeFile(io, `${directory}/${META_FILE}`, deadline);
-  if (bytes === null) {
-    const entries = await io.disk.list(directory, deadline);
-    const foreign = entries.find(({ name }) => name !== LOCK_FILE && name !== `${META_FILE}.tmp`);
-    if (foreign === undefined) return null;
-    throw refused(
-      directory,
-      `it holds "${foreign.name}" but no "${META_FILE}"`,
-      foreign.name === "lost+found"
-        ? "If this is the root of a volume, use a subdirectory of it"
-        : `Use an empty directory for a new node. Otherwise the file was lost. ${RESTORE_ADVICE}`,
-    );
-  }
-  const meta = bytes === "damaged" ? null : jsonOf(bytes) as Partial<DirectoryMeta> | null;
-  if (typeof meta?.formatVersion !== "number") throw refused(directory, `"${META_FILE}" is damaged`, RESTORE_ADVICE);
-  return meta as DirectoryMeta;
+  const meta = bytes instanceof Uint8Array ? jsonOf(bytes) : null;
+  if (isMeta(meta)) return { meta };
+  const names = (await io.disk.list(directory, deadline)).map(({ name }) => name);
+  const foreign = names.find((name) => name !== LOCK_FILE && name !== `${META_FILE}.tmp`);
+  if (foreign === undefined) return { meta: null };
+  // The mark has the content of `meta.json`, so a user's file with that name does not count.
+  const mark = bytes === null && names.includes(UNFINISHED_FILE)
+    ? await readWholeFile(io, `${directory}/${UNFINISHED_FILE}`, deadline)
+    : null;
+  if (mark instanceof Uint8Array && isMeta(jsonOf(mark))) return { meta: null, state: "unfinished" };
+  const manifest = await readManifest(io, directory, deadline);
+  const copy = manifest === "damaged" ? null : manifest?.identity;
+  if (isMeta(copy)) return { meta: copy, state: "restored" };
+  if (bytes !== null) throw refused(directory, `"${META_FILE}" is damaged`, RESTORE_ADVICE);
+  throw refused(
+    directory,
+    `it holds "${foreign}" but no "${META_FILE}"`,
+    foreign === "lost+found"
+      ? "If this is the root of a volume, use a subdirectory of it"
+      : `Use an empty directory for a new node. Otherwise the file was lost. ${RESTORE_ADVICE}`,
+  );
 }
 
 function check(

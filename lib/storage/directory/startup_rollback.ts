@@ -3,7 +3,7 @@
  * The cleanup holds the directory lock, so it cannot delete the files of another node that has started there since.
  */
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
-import { LOCK_FILE, META_FILE } from "./data_directory.ts";
+import { LOCK_FILE, removeFirstStart } from "./data_directory.ts";
 
 export interface StartupRollback {
   /**
@@ -25,7 +25,9 @@ export async function startupRollback(io: Io, directory: string, deadline: Deadl
       if (await stateOf(io, directory, tidying) === before) return;
       const lock = await io.disk.lock(`${directory}/${LOCK_FILE}`, tidying);
       try {
-        await (before === "missing" ? removeWhole(io, directory, tidying) : empty(io, directory, tidying));
+        await removeFirstStart(io, directory, tidying);
+        // A directory that has existed before may be a mounted volume.
+        await (before === "missing" ? removeWhole(io, directory, tidying) : io.disk.removeFile(`${directory}/${LOCK_FILE}`, tidying));
       } finally {
         lock.release();
       }
@@ -40,22 +42,10 @@ async function removeWhole(io: Io, directory: string, deadline: Deadline): Promi
     await io.disk.rename(directory, aside, deadline);
   } catch (error) {
     // Windows cannot rename the directory, because its lock file is open.
-    if (error instanceof IoFailed && error.code === "EPERM") return await empty(io, directory, deadline);
+    if (error instanceof IoFailed && error.code === "EPERM") return await io.disk.removeFile(`${directory}/${LOCK_FILE}`, deadline);
     throw error;
   }
   await io.disk.removeDirectory(aside, deadline);
-}
-
-/** Removes the content but keeps the directory, which may be a mounted volume. Removes the lock file last. */
-async function empty(io: Io, directory: string, deadline: Deadline): Promise<void> {
-  const entries = await io.disk.list(directory, deadline);
-  // After a crash in between, the next start would refuse other files without `meta.json`.
-  for (const { name, kind } of entries.toSorted((a, b) => Number(a.name === META_FILE) - Number(b.name === META_FILE))) {
-    const path = `${directory}/${name}`;
-    if (kind === "directory") await io.disk.removeDirectory(path, deadline);
-    else if (name !== LOCK_FILE) await io.disk.removeFile(path, deadline);
-  }
-  await io.disk.removeFile(`${directory}/${LOCK_FILE}`, deadline);
 }
 
 /** Returns the state of the directory. One that cannot be read counts as "in use", so that nothing in it is removed. */

@@ -3,7 +3,7 @@
  * records because of damage (HAZARDS W4, W8): a single node takes the log offline, and a cluster restores them (`log_damage.ts`). Runs during recovery, or within `StoredLog.runExclusive`.
  */
 import { type Io, IoFailed } from "../../io/mod.ts";
-import { hasValidCrc, lastOffsetOf, maxTimestampOf } from "../../protocol/records/mod.ts";
+import { type BatchHeader, hasValidCrc, lastOffsetOf, maxTimestampOf, readBatchHeader } from "../../protocol/records/mod.ts";
 import { CorruptLog, isFileDamage, RESTORE_ADVICE } from "../errors.ts";
 import { misplaced } from "./segments/batch_place.ts";
 import type { StorageLog } from "../settings.ts";
@@ -90,6 +90,14 @@ export class LogRepair {
       const problem = segment.made ? await this.#problemOf(segment, this.#store.sizeOf(segment)) : null;
       if (problem !== null) this.#reportMissing(segment, problem);
     }
+    await this.markStart();
+  }
+
+  /** Stores the log start in a file name if the log has no segment file, so that its offsets survive the loss of the checkpoint. */
+  async markStart(): Promise<void> {
+    const { start, end, segments, phase } = this.#log;
+    const isNeeded = start > 0 && start === end && !segments.some(({ made }) => made);
+    if (phase.isUsable && await this.#store.markStart(start, isNeeded)) this.#changed();
   }
 
   /** Rebuilds the state of the log from its segment files, when the checkpoint is missing. */
@@ -133,6 +141,49 @@ export class LogRepair {
     this.#log.endRebuild();
     await this.#rebuildProducers();
     this.#changed();
+  }
+
+  /** Returns whether the segment files have only grown at the end of the log since its state was saved. */
+  async matchesFiles(bases: readonly number[]): Promise<boolean> {
+    const { segments } = this.#log;
+    for (const segment of segments.filter(({ made }) => made)) {
+      const size = bases.includes(segment.base) ? await this.#store.sizeOf(segment) : -1;
+      if (segment === segments.at(-1) ? size < segment.written : size !== segment.written) return false;
+    }
+    // A truncation and later appends may have left a file of the same size. Their batches have other epochs.
+    const last = segments.findLast(({ made }) => made);
+    if (last === undefined) return bases.includes(this.#log.end);
+    const hasSavedEpoch = ({ baseOffset, partitionLeaderEpoch }: BatchHeader) =>
+      baseOffset < this.#log.start || partitionLeaderEpoch === this.#log.epochs.at(baseOffset);
+    return await this.#store.scanValid(last, last.written, hasSavedEpoch) === last.written;
+  }
+
+  /**
+   * Extends the log by the intact batches that its files have after the saved state. A damaged WAL may lack them.
+   * @param inWal the first batch in the WAL after the saved state. If the file has another one there, it is from a commit that has failed.
+   */
+  async keepLaterBatches(bases: readonly number[], inWal: Pick<BatchHeader, "baseOffset" | "crc"> | undefined): Promise<void> {
+    const log = this.#log;
+    this.#store.foundWithoutCheckpoint();
+    for (;;) {
+      if (log.segments.at(-1)?.made !== true && !bases.includes(log.end)) return;
+      if (log.segments.length === 0) log.startSegment();
+      const segment = log.segments.at(-1)!;
+      if (!bases.includes(segment.base)) return;
+      segment.made = true;
+      const size = await this.#store.sizeOf(segment);
+      segment.written = await this.#store.scan(segment, segment.written, size, (bytes, at, size) => {
+        const { baseOffset, partitionLeaderEpoch, crc } = readBatchHeader(bytes, at);
+        const isReplaced = inWal?.baseOffset === baseOffset && inWal.crc !== crc;
+        if (!hasValidCrc(bytes, at) || baseOffset !== log.end || partitionLeaderEpoch < log.epochs.latest || isReplaced) return false;
+        log.extendBy(bytes.subarray(at, at + size));
+      });
+      if (segment.written < size || segment.base === log.end || !bases.includes(log.end)) break;
+      segment.seal();
+      log.startSegment();
+    }
+    this.beginRecovery();
+    await this.trimToCheckpoint();
   }
 
   /** Replays the last step of a compaction or a repair, in case a crash interrupted it: replaces the old segments with the new one. */

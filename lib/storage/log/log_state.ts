@@ -419,6 +419,15 @@ export class LogState {
     this.#epochs.assign(leaderEpoch, baseOffset);
   }
 
+  /** Adds a batch that the file of the active segment has after the log end. */
+  extendBy(batch: Uint8Array): void {
+    invariant(this.tail.isEmpty && baseOffsetOf(batch) === this.#end, "a batch from a file continues the log without a gap");
+    this.#count(this.#segments.at(-1)!, batch, this.#clock.wall());
+    this.#epochs.assign(leaderEpochOf(batch), this.#end);
+    if (producerIdOf(batch) >= 0) this.applyToProducers(batch, 0);
+    this.#end = this.#durableEnd = lastOffsetOf(batch) + 1;
+  }
+
   endRebuild(): void {
     this.#rebuiltTo = this.#end;
   }

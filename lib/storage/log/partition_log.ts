@@ -688,6 +688,7 @@ export class StoredLog implements PartitionLog, Participant {
     const segments = this.#state.resetTo(offset);
     this.#dependencies.changed(this);
     for (const segment of segments) if (segment.made) await this.#retire(segment);
+    await this.repair.markStart();
   }
 
   #failWaiters(offset: number): void {
@@ -700,6 +701,7 @@ export class StoredLog implements PartitionLog, Participant {
     this.#failWaiters(offset);
     await this.#writeAll();
     await this.repair.truncate(offset);
+    await this.repair.markStart();
     // Change the counter a second time. An operation that started during the truncation may have seen the old log end and must notice the
     // change.
     this.#state.countTruncation();
@@ -715,6 +717,7 @@ export class StoredLog implements PartitionLog, Participant {
       this.#dependencies.changed(this);
       if (segment.made) await this.#retire(segment);
     }
+    await this.repair.markStart();
   }
 
   async #retire(segment: Segment): Promise<void> {

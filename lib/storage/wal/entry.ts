@@ -11,7 +11,7 @@ import {
   writeInt32,
   writeInt64,
 } from "../../protocol/records/mod.ts";
-import type { NodeId, Uuid } from "../../protocol/ids.ts";
+import type { NodeId, TopicIdPartition, Uuid } from "../../protocol/ids.ts";
 import { UUID_BYTES, uuidFromBytes } from "../../protocol/wire/mod.ts";
 import type { Entry, HardState } from "../../raft/types.ts";
 
@@ -177,6 +177,8 @@ interface EntryVisitor {
   readonly raft?: (entry: RaftWalEntry) => void;
   readonly log?: (entry: LogWalEntry) => void;
   readonly logState?: (entry: LogStateEntry) => void;
+  /** If present, the batches are checked. Called instead of `log` for an append with a damaged batch. */
+  readonly damagedAppend?: (log: TopicIdPartition) => void;
 }
 
 /**
@@ -188,10 +190,10 @@ export function areValidEntries(entries: Uint8Array, batches: Uint8Array): boole
 
 /** Passes the entries of a valid frame to the visitor, in order. Append entries refer to `batches` without copying them. */
 export function forEachEntry(entries: Uint8Array, batches: Uint8Array, visitor: EntryVisitor): void {
-  walk(entries, batches, false, visitor);
+  walk(entries, batches, visitor.damagedAppend !== undefined, visitor);
 }
 
-function walk(entries: Uint8Array, batches: Uint8Array, check: boolean, { raft, log, logState }: EntryVisitor): boolean {
+function walk(entries: Uint8Array, batches: Uint8Array, check: boolean, { raft, log, logState, damagedAppend }: EntryVisitor): boolean {
   let at = 0;
   let batchesAt = 0;
   const ids = new TopicIdReader(entries);
@@ -210,14 +212,16 @@ function walk(entries: Uint8Array, batches: Uint8Array, check: boolean, { raft, 
       if (!left(16)) return false;
       const length = readInt32(entries, at + 8);
       if (length < 0 || batchesAt + length > batches.length) return false;
-      if (check && !areBatches(batches, batchesAt, batchesAt + length, readInt32(entries, at + 12) >>> 0)) return false;
-      log?.({
-        kind: "append",
-        topicId: ids.at(idAt),
-        partition: readInt32(entries, idAt + UUID_BYTES),
-        baseOffset: readOffset(entries, at),
-        bytes: batches.subarray(batchesAt, batchesAt + length),
-      });
+      if (check && !areBatches(batches, batchesAt, batchesAt + length, readInt32(entries, at + 12) >>> 0)) {
+        if (damagedAppend === undefined) return false;
+        damagedAppend({ topicId: ids.at(idAt), partition: readInt32(entries, idAt + UUID_BYTES) });
+      } else {log?.({
+          kind: "append",
+          topicId: ids.at(idAt),
+          partition: readInt32(entries, idAt + UUID_BYTES),
+          baseOffset: readOffset(entries, at),
+          bytes: batches.subarray(batchesAt, batchesAt + length),
+        });}
       batchesAt += length;
       at += 16;
     } else if (kind === LOG_START || kind === TRUNCATE) {

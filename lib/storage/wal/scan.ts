@@ -107,6 +107,36 @@ export async function rescanWal(
 }
 
 /**
+ * Visits every frame from `from` on whose header and entries are intact. Its batches may be damaged.
+ * @returns the sequence number after the last frame.
+ */
+export async function salvageWal(
+  source: ScanSource,
+  from: WalPosition,
+  visit: (frame: ScannedFrame, followsLoss: boolean) => Promise<void> | void,
+): Promise<number> {
+  let { sequence } = from;
+  for (const generation of source.generations.filter((generation) => generation >= from.generation)) {
+    const reader = await WindowReader.open(source.io, source.path(generation), 0);
+    try {
+      for (let position = generation === from.generation ? from.position : 0; position < reader.size;) {
+        const frame = await readFrame(source, reader, position, generation, "head");
+        if (frame === null || frame.header.sequence < sequence) {
+          position += FRAME_ALIGNMENT;
+          continue;
+        }
+        await visit(frame, frame.header.sequence > sequence);
+        sequence = frame.header.sequence + 1;
+        position = alignFrame(position + FRAME_HEADER_BYTES + frame.entries.length + frame.batches.length);
+      }
+    } finally {
+      await reader.close();
+    }
+  }
+  return sequence;
+}
+
+/**
  * Visits the frames of one WAL file.
  * @param checkedTo for frames that were verified before, the sequence number at which to stop. Null to verify and visit all frames.
  */
@@ -119,7 +149,7 @@ async function scanFile(
 ): Promise<WalPosition> {
   let at = from;
   while (at.sequence !== checkedTo) {
-    const frame = await readFrame(source, reader, at.position, at.generation, checkedTo !== null);
+    const frame = await readFrame(source, reader, at.position, at.generation, checkedTo === null ? "all" : "nothing");
     if (frame === null || frame.header.sequence !== at.sequence || frame.header.previousCrc !== at.previousCrc) return at;
     await visit(frame);
     const end = at.position + FRAME_HEADER_BYTES + frame.header.entriesBytes + frame.header.batchesBytes;
@@ -134,7 +164,7 @@ async function readFrame(
   reader: WindowReader,
   position: number,
   generation: number,
-  isChecked = false,
+  checks: "all" | "head" | "nothing" = "all",
 ): Promise<ScannedFrame | null> {
   const start = reader.seen(position, FRAME_HEADER_BYTES) ?? await reader.bytes(position, FRAME_HEADER_BYTES);
   const header = start === null ? null : readFrameHeader(start, 0);
@@ -146,8 +176,9 @@ async function readFrame(
   const entries = frame.subarray(FRAME_HEADER_BYTES, headBytes);
   const batches = frame.subarray(headBytes);
   const { staysValid } = reader;
-  if (isChecked) return { header, entries, batches, staysValid };
+  if (checks === "nothing") return { header, entries, batches, staysValid };
   if (!hasValidFrameCrc(frame.subarray(0, headBytes))) return null;
+  if (checks === "head") return { header, entries, batches, staysValid };
   return areValidEntries(entries, batches) ? { header, entries, batches, staysValid } : null;
 }
 

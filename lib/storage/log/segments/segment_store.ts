@@ -30,6 +30,20 @@ const SCAN_BYTES = 1024 * 1024;
 const TORN_BYTES_MAX = 16 * 1024 * 1024;
 const SWAP_SUFFIX = ".swap";
 const SUFFIXES = [".log", ".index", ".timeindex", ".txnindex"] as const;
+/** Suffix of an empty file whose name has the offset at which the log started when it last had no segment file. */
+const START_SUFFIX = ".start";
+
+/** The offsets in the names of a log's segment files and `.start` files, in ascending order. */
+export interface LogFiles {
+  readonly bases: readonly number[];
+  readonly starts: readonly number[];
+}
+
+export function logFilesIn(entries: readonly { readonly name: string }[]): LogFiles {
+  const offsetsOf = (suffix: string) =>
+    entries.flatMap(({ name }) => /^\d{20}\./.test(name) && name.slice(20) === suffix ? [parseInt(name)] : []);
+  return { bases: offsetsOf(".log"), starts: offsetsOf(START_SUFFIX) };
+}
 
 export class SegmentStore {
   readonly directory: string;
@@ -44,6 +58,8 @@ export class SegmentStore {
   #namesDirty = false;
   /** True if the directory is newly created and `takeFresh` has not reported this yet. */
   #fresh = false;
+  /** Offsets of the known `.start` files. `removeOthers` finds those from before the start. */
+  #starts: readonly number[] = [];
 
   constructor(dependencies: StoreDependencies, directory: string, exists: boolean) {
     this.#dependencies = dependencies;
@@ -223,8 +239,9 @@ export class SegmentStore {
       return bases;
     }
     this.#mayExist = true; // An interrupted large commit can leave a directory for a log without records.
+    this.#starts = logFilesIn(entries).starts;
     for (const { name, kind } of entries) {
-      if (kind !== "file") continue;
+      if (kind !== "file" || name.endsWith(START_SUFFIX)) continue;
       const base = /^(\d{20})\.(log|index|timeindex|txnindex)$/.exec(name)?.[1];
       if (base !== undefined && known.has(Number(base))) {
         if (name.endsWith(".log")) bases.add(Number(base));
@@ -234,6 +251,31 @@ export class SegmentStore {
       await this.#removeFile(`${this.directory}/${name}`);
     }
     return bases;
+  }
+
+  /**
+   * Creates the `.start` file for `start` if it is needed, and removes those that it replaces or that lie after `start`.
+   * @returns whether a name has changed. It is durable after `syncNames`.
+   */
+  async markStart(start: number, isNeeded: boolean): Promise<boolean> {
+    const outdated = this.#starts.filter((base) => isNeeded ? base !== start : base > start);
+    const isMissing = isNeeded && !this.#starts.includes(start);
+    if (!isMissing && outdated.length === 0) return false;
+    if (isMissing) {
+      try {
+        if (!this.#directoryMade) await this.makeDirectory();
+        const path = this.path({ base: start }, START_SUFFIX);
+        const file = await this.#dependencies.io.disk.open(path, { mode: "create" }, this.#deadline("segment.create"));
+        await file.close(this.#deadline("segment.close"));
+      } catch (error) {
+        // Deletions must work on a full disk, and without the directory. The next start of the node creates the file.
+        if (error instanceof IoFailed && (error.code === "ENOSPC" || error.code === "ENOENT")) return false;
+        throw error;
+      }
+    }
+    for (const base of outdated) await this.#removeFile(this.path({ base }, START_SUFFIX));
+    this.#starts = [...this.#starts.filter((base) => !outdated.includes(base)), ...isMissing ? [start] : []];
+    return this.#namesDirty = true;
   }
 
   async sizeOf(segment: { readonly base: number }): Promise<number> {

@@ -122,6 +122,27 @@ test("cluster start runs three nodes, reports a killed one, and stops all with C
   }
 });
 
+test("cluster start runs the other nodes after one was removed", async () => {
+  const directory = await folder();
+  await chooseFreePorts(io, directory);
+  for (const round of ["removal", "with its data", "without its data"]) {
+    if (round === "without its data") await rm(`${directory}/node-3`, { recursive: true });
+    const cluster = start(["cluster", "start", "--data", directory]);
+    let printed = "";
+    let removal: Promise<unknown> | null = null;
+    for await (const chunk of cluster.stdout) {
+      printed += new TextDecoder().decode(chunk);
+      const bootstrap = /BARNABAS_BOOTSTRAP=(.+)\n/.exec(printed)?.[1];
+      if (round === "removal" && bootstrap !== undefined) {
+        removal ??= run(["cluster", "remove", "3", "--yes"], { BARNABAS_BOOTSTRAP: bootstrap });
+      }
+      if (printed.includes("Node 3 was removed from the cluster")) void Promise.resolve(removal).then(() => cluster.kill("SIGINT"));
+    }
+    expect([round, await cluster.exited]).toEqual([round, 0]);
+    expect(/BARNABAS_BOOTSTRAP=(.+)/.exec(printed)![1]!.split(",")).toHaveLength(round === "removal" ? 3 : 2);
+  }
+});
+
 test("cluster start stops all nodes with Ctrl-C while one is suspended", async () => {
   const directory = await folder();
   await chooseFreePorts(io, directory);

@@ -3,7 +3,7 @@ import { faultsRefusal } from "../../config/mod.ts";
 import { DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { createRealIo } from "../../io/real/mod.ts";
 import type { ChildProgram, HostProcess } from "../../io/real/process.ts";
-import { CLEANUP_WARNING } from "../../node/mod.ts";
+import { CLEANUP_WARNING, removalOf } from "../../node/mod.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, ExitCode } from "../framework/exit.ts";
 import { Output } from "../framework/output.ts";
@@ -92,22 +92,28 @@ async function runCluster(host: HostProcess, data: string, set: readonly string[
   const security = await secureNodes(io, host, directory, nodes, { secure, set });
   const all = await startAll(io, host, nodes, setFlags);
   // The other nodes wait for one that has failed, so do not wait for them.
-  const ready = all.map(({ child }) => child.prints(READY));
-  const failure = new Promise<Running>((resolve) => {
-    for (const [at, one] of all.entries()) void ready[at]!.then((isReady) => isReady || resolve(one));
+  const members = new Set(all);
+  const failure = Promise.withResolvers<Running>();
+  const ready = all.map(async (one) => {
+    if (await one.child.prints(READY)) return;
+    if (await isRemoved(host, one) && members.size > 1) members.delete(one);
+    else failure.resolve(one);
   });
   const slow = io.timers.after(SLOW_MS, () => {
     host.writeError(`The nodes are not ready yet. ${data}/node-1.log, node-2.log and node-3.log show what they wait for\n`);
   });
-  const outcome = await Promise.race([failure, stopped.then(() => null), Promise.all(ready).then(() => "ready" as const)]);
+  const outcome = await Promise.race([failure.promise, stopped.then(() => null), Promise.all(ready).then(() => "ready" as const)]);
   slow.cancel();
   const failed = outcome === "ready" ? null : outcome;
   if (outcome === "ready") {
     if (set.includes(FAULTS_ON)) host.writeOut(`${FAULTS_NOTICE}\n\n`);
-    host.writeOut(introduction(new Output(host, { json: false, quiet: false, color: true }), data, all, security));
+    host.writeOut(introduction(new Output(host, { json: false, quiet: false, color: true }), data, [...members], security));
     await repeatCleanupWarnings(host, nodes);
-    for (const { node, ended } of all) {
-      void ended.then((how) => isStopping || host.writeOut(endedText(node, data, setFlags, how)));
+    for (const one of all) {
+      void one.ended.then(async (how) => {
+        const text = await isRemoved(host, one) ? removedText(one.node) : endedText(one.node, data, setFlags, how);
+        if (!isStopping) host.writeOut(text);
+      });
     }
     await stopped;
   }
@@ -115,6 +121,15 @@ async function runCluster(host: HostProcess, data: string, set: readonly string[
   await stopAll(io, all);
   host.exit(failed === null ? ExitCode.ok : ExitCode.failed);
 }
+
+/** Waits for the end of a node's process, and returns whether the reason is that the cluster has removed the node. */
+async function isRemoved(host: HostProcess, { node: { id, path }, child }: Running): Promise<boolean> {
+  await child.ended;
+  // The other nodes must keep running if the log was removed.
+  return (await host.readText(`${path}.log`).catch(() => "")).includes(removalOf(id));
+}
+
+const removedText = ({ id }: LocalNode): string => `\nNode ${id} was removed from the cluster, and does not run.\n`;
 
 /** Shows the warnings about records that the nodes will delete, because a user does not read the logs after a successful start. */
 async function repeatCleanupWarnings(host: HostProcess, nodes: readonly LocalNode[]): Promise<void> {

@@ -131,6 +131,10 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
     "warning node-unreachable 3",
   ]],
   ["a majority without a leader", second(unready("no_metadata_leader")), ["error no-controller 2"]],
+  ["a node that cannot read its own state", cluster(node(1), node(2), node(3, null, { waitsFor: null, failure: "EIO" })), [
+    "warning check-failed 3",
+  ]],
+  ["facts that a rule cannot read", second({ certificates: undefined as never }), ["warning check-failed 1"]],
   ["a broken link", cluster(node(1), node(2, {}, cutFrom(3)), node(3, {}, cutFrom(2))), ["warning nodes-disconnected 2,3"]],
   [
     "a leader that loses large packets",

@@ -7,6 +7,7 @@ import { rescue } from "../../lib/node/mod.ts";
 import type { StoredLog } from "../../lib/storage/log/partition_log.ts";
 import { runWith } from "../cli/fake.ts";
 import { type ClusterOptions, DIRECTORY, TestCluster } from "../support/cluster.ts";
+import { changeByte, namesIn } from "../support/files.ts";
 import { freePort } from "../support/free_ports.ts";
 import { loseTransactions } from "../support/lose_transactions.ts";
 import { useSteadyClock } from "../support/steady_clock.ts";
@@ -312,4 +313,53 @@ test("doctor reports offline partitions and groups that cannot be loaded, and it
   });
   for (const finding of Object.values(findings)) await follow(finding);
   expect(await doctor(cluster)).toEqual({});
+});
+
+test("doctor asks for the stopped node while another one waits with an empty disk", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await start();
+  await cluster.stop(3);
+  cluster.kill(2);
+  await untilTrue(cluster, () => cluster.node(1).controller.quorum().leader === null);
+  cluster.replaceDisk(2);
+  const started = cluster.start(2);
+  let findings = await doctor(cluster);
+  while (!("no-controller" in findings || "no-answer" in findings)) findings = await doctor(cluster);
+  expect(findings).toMatchObject({ "no-controller": { nodes: [3] }, "node-unreachable": { nodes: [3] }, "node-starting": { nodes: [2] } });
+  expect(findings["no-controller"]!.fixes[0]!.action).toStartWith("Start node 3 with the same settings and data");
+  expect(findings["check-failed"]).toBeUndefined();
+  await Promise.all([started, cluster.start(3)]);
+  await untilInSync(cluster);
+});
+
+test("doctor reports the checks that fail, and the results of the others", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await start();
+  cluster.kill(3);
+  const fail = () => {
+    throw new Error("out of order");
+  };
+  const { groups, transactions } = cluster.node(1).services;
+  for (const [owner, name] of [[groups, "listLoaded"], [transactions, "list"]] as const) {
+    Object.assign(owner, { [name]: fail });
+    expect(await doctor(cluster)).toMatchObject({
+      "check-failed": { nodes: [1], problem: expect.stringContaining("out of order") },
+      "node-unreachable": { nodes: [3] },
+    });
+    Reflect.deleteProperty(owner, name);
+  }
+});
+
+test("doctor says that a node with damaged files waits for the others", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await start();
+  for (const id of cluster.ids) await cluster.stop(id);
+  await changeByte(cluster.disk(1), `${DIRECTORY}/raft/state`, () => 20);
+  const url = `127.0.0.1:${freePort()}`;
+  const started = cluster.start(1, { "admin.listener": url });
+  while (!await fetch(`http://${url}/livez`).then(({ ok }) => ok, () => false));
+  expect((await doctorAt(url))["node-starting"]!.problem).toMatch(/"raft" of this node is damaged.* Start nodes 2, 3/);
+  expect(await namesIn(cluster.disk(1), DIRECTORY)).not.toContain("damaged");
+  await Promise.all([started, cluster.start(2), cluster.start(3)]);
+  await untilInSync(cluster);
 });

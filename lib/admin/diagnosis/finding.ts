@@ -57,6 +57,7 @@ export const FINDING_IDS = [
   "throttles-left",
   "protection-off",
   "faults-enabled",
+  "check-failed",
 ] as const;
 
 export const SEVERITIES = ["error", "warning"] as const;
@@ -101,3 +102,15 @@ export function sampleText({ count, examples }: Sample<string>, noun: string): s
   const more = count > shown.length ? ` and ${count - shown.length} more` : "";
   return `${count} ${noun}${count === 1 ? "" : "s"} (${shown.join(", ")}${more})`;
 }
+
+export const REPORT = fix("If the problem stays, collect the logs and metrics of the node for a bug report", "barnabas debug bundle");
+
+/** Returns the finding that replaces the result of a check that has failed on a node. */
+export const checkFailed = (nodeId: number, what: string, cause: unknown): Finding => ({
+  id: "check-failed",
+  severity: "warning",
+  nodes: [nodeId],
+  problem: `Node ${nodeId} cannot check ${what}: ${cause}`,
+  impact: "This diagnosis may lack problems",
+  fixes: [fix("Fix the other findings first, and check again"), REPORT],
+});

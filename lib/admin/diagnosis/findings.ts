@@ -6,7 +6,7 @@ import { VERSION } from "../../version.ts";
 import { bucketFindings } from "./bucket.ts";
 import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "./facts.ts";
 import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, RESTORING, sampleOf } from "./facts.ts";
-import { type Finding, type Fix, fix, nodesText, ordered, sampleText } from "./finding.ts";
+import { checkFailed, type Finding, type Fix, fix, nodesText, ordered, REPORT, sampleText } from "./finding.ts";
 import { queueFindings } from "./queues.ts";
 import { setAsideFindings } from "./set_aside.ts";
 
@@ -38,12 +38,22 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
   const brokers = brokersOf(facts);
   const metadata = brokers.map(({ metadata }) => metadata).sort((a, b) => b.index - a.index)[0] ?? null;
   const cluster = { ...facts, answered, brokers, metadata };
+  const run = (rule: () => Iterable<Finding>): readonly Finding[] => {
+    try {
+      return [...rule()];
+    } catch (error) {
+      return [checkFailed(facts.nodeId, "some facts of the nodes", error)];
+    }
+  };
   return ordered([
+    ...answered.flatMap(({ id, facts: { failure } }) => failure === undefined ? [] : [checkFailed(id, "its own state", failure)]),
     ...[missingNodes, startingNodes, connections, largePackets, controller, clocks, partitions, internalTopics, transactions]
-      .flatMap((rule) => [...rule(cluster)]),
-    ...[retention, singleReplicas, throttles, protections, faults, bucketFindings, setAsideFindings].flatMap((rule) => [...rule(cluster)]),
+      .flatMap((rule) => run(() => rule(cluster))),
+    ...[retention, singleReplicas, throttles, protections, faults, bucketFindings, setAsideFindings].flatMap((rule) =>
+      run(() => rule(cluster))
+    ),
     ...[availability, diskState, diskLimits, damage, certificates, queueFindings].flatMap((rule) =>
-      brokers.flatMap((broker) => [...rule(broker, cluster)])
+      brokers.flatMap((broker) => run(() => rule(broker, cluster)))
     ),
   ]);
 }
@@ -80,7 +90,6 @@ const RESCUE = fix(
   "Only if most nodes have lost their data for good: stop all nodes, and let the one with the newest data continue alone. The command shows what may be lost",
   "barnabas cluster rescue --data DIRECTORY",
 );
-const REPORT = fix("If the problem stays, collect the logs and metrics of the node for a bug report", "barnabas debug bundle");
 
 // ── nodes ───────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -211,18 +220,27 @@ function* controller(cluster: Cluster): Iterable<Finding> {
   const { brokers, nodes } = cluster;
   const without = brokers.filter((broker) => reasonOf(broker, "no_metadata_leader") !== undefined).map(({ id }) => id);
   if (without.length > 0 && !lacksMajority(cluster)) {
+    const voters = nodes.filter(({ id }) => cluster.metadata!.voters.includes(id));
+    const silent = voters.filter(({ kind }) => kind === "silent").map(({ id }) => id);
+    const starting = voters.filter((node) => node.kind === "answered" && node.facts.waitsFor !== null).map(({ id }) => id);
+    const needsSilent = silent.length > 0 && 2 * (silent.length + starting.length) >= voters.length;
     yield {
       id: "no-controller",
       severity: "error",
-      nodes: without,
-      problem: `A majority of the nodes run, but no controller is known to ${nodesText(without)}`,
+      nodes: needsSilent ? silent : without,
+      problem: needsSilent
+        ? `There is no controller without ${nodesText(silent)}, because the start of ${nodesText(starting)} is not complete. ` +
+          "A node that has lost its data cannot vote until it has copied the metadata from a controller"
+        : `A majority of the nodes run, but no controller is known to ${nodesText(without)}`,
       impact: "Without a controller, consumers wait, topics cannot be changed, and failed leaders are not replaced",
-      fixes: [
-        fix("Fix the problems of disks and of starting nodes first: such nodes may be unable to vote"),
-        CHECK_NETWORK,
-        RESCUE,
-        REPORT,
-      ],
+      fixes: needsSilent
+        ? [fix(`Start ${nodesText(silent)} with the same settings and data. The other nodes then continue by themselves`), RESCUE]
+        : [
+          fix("Fix the problems of disks and of starting nodes first: such nodes may be unable to vote"),
+          CHECK_NETWORK,
+          RESCUE,
+          REPORT,
+        ],
     };
   }
   const elections = Math.max(0, ...brokers.map(({ recentElections }) => recentElections));

@@ -3,11 +3,11 @@
  * `barnabas doctor` share this code. Source: docs/decisions/40_diagnosis.md.
  */
 import { identifyBroker } from "../../client/mod.ts";
-import type { Io } from "../../io/mod.ts";
+import { type Io, stopIfBroken } from "../../io/mod.ts";
 import { addressReport, type Advertised, advertisedIn, type Probe, type ProbedAddress, probeOf } from "./addresses.ts";
 import { bucketNotes } from "./bucket.ts";
 import type { FactCollector } from "./fact_collector.ts";
-import { type Finding, ordered } from "./finding.ts";
+import { checkFailed, type Finding, ordered } from "./finding.ts";
 import { brokersOf, findingsOf } from "./findings.ts";
 
 export { type Finding, type Fix, fix, nodesText } from "./finding.ts";
@@ -30,7 +30,12 @@ const PROBE_MS = 3_000;
 /** Returns a function that makes a diagnosis. Concurrent calls share one, so that many requests cannot overload the other nodes. */
 export function diagnoser(collector: FactCollector): () => Promise<Diagnosis> {
   let running: Promise<Diagnosis> | null = null;
-  return () => running ??= diagnose(collector).finally(() => running = null);
+  const failed = (error: unknown): Diagnosis => {
+    const { io, nodeId } = collector;
+    stopIfBroken(io, error);
+    return { nodeId, nodes: [nodeId], findings: [checkFailed(nodeId, "the cluster", error)], notes: [], addresses: [] };
+  };
+  return () => running ??= diagnose(collector).catch(failed).finally(() => running = null);
 }
 
 async function diagnose(collector: FactCollector): Promise<Diagnosis> {

@@ -33,7 +33,7 @@ export class NodeRequests {
   /**
    * Sends a request and waits for the response.
    * @param client for whom the request waits or returns records. Its interruption ends the wait on the other node.
-   * @throws {IoFailed} if the node cannot be reached. @throws {DeadlineExceeded}
+   * @throws {IoFailed} if the node cannot be reached, or refuses requests. @throws {DeadlineExceeded}
    */
   async send<Request, Response>(
     node: NodeId,
@@ -54,7 +54,7 @@ export class NodeRequests {
       deadline,
       services: this.#services,
       holdUntilSent: (bufferRef) => client !== undefined && isAwaited ? client.holdUntilSent(bufferRef) : bufferRef.release(),
-      closeConnection: (why) => reject(new Error(`Node ${node} cannot execute ${api.name}: ${why}`)),
+      closeConnection: (why) => reject(new IoFailed(`execute ${api.name} on`, `node ${node} (${why})`, "ECONNRESET")),
     };
     // `Api` can only encode responses. Sending a request needs a type that can also encode requests.
     const { response, proceed } = this.#outgoing.send(node, api as unknown as AnyApi, request, context);

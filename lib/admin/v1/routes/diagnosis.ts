@@ -1,7 +1,8 @@
 /** Lists what is wrong with the cluster. */
 import { z } from "@hono/zod-openapi";
+import { stopIfBroken } from "../../../io/mod.ts";
 import { OUTCOMES } from "../../diagnosis/addresses.ts";
-import { FINDING_IDS, ordered, SEVERITIES } from "../../diagnosis/finding.ts";
+import { checkFailed, FINDING_IDS, ordered, SEVERITIES } from "../../diagnosis/finding.ts";
 import { groupFindings } from "../../diagnosis/groups.ts";
 import { diagnoser } from "../../diagnosis/mod.ts";
 import type { AdminContext } from "../../context.ts";
@@ -77,7 +78,11 @@ export function diagnosisRoutes(api: Api, { facts, history }: Pick<AdminContext,
     answers: { 200: "The diagnosis, also if there are problems" },
     skipsMetadataUpdate: true,
   }, async (call) => {
-    const [diagnosis, troubles] = await Promise.all([diagnose(), troubledGroups(history, call)]);
-    return { status: 200, body: { ...diagnosis, findings: ordered([...diagnosis.findings, ...groupFindings(troubles)]) } };
+    const checkGroups = troubledGroups(history, call).then(groupFindings).catch((error: unknown) => {
+      stopIfBroken(facts.io, error);
+      return [checkFailed(facts.nodeId, "the lag of groups", error)];
+    });
+    const [diagnosis, ofGroups] = await Promise.all([diagnose(), checkGroups]);
+    return { status: 200, body: { ...diagnosis, findings: ordered([...diagnosis.findings, ...ofGroups]) } };
   });
 }

@@ -150,3 +150,15 @@ test("a repair keeps the files that earlier ones have set aside", () => {
   const folders = scene.run(namesIn(scene.io.disk, `${DIRECTORY}/damaged`)).filter((name) => name.startsWith("wal-"));
   expect(folders.map((name) => scene.run(namesIn(scene.io.disk, `${DIRECTORY}/damaged/${name}`)).length)).toEqual([1, 1]);
 });
+
+test("a repair waits for no timer that lets the process end", () => {
+  const scene = new Scene();
+  for (let topic = 1; topic <= 200; topic++) scene.write(topic, [`v${topic}`]);
+  scene.crash();
+  scene.damage("v1", "batch");
+  const { timers } = scene.io;
+  const after: typeof timers.after = (ms, fire, keepsAlive = true) => timers.after(ms, keepsAlive ? fire : () => {});
+  scene.io = { ...scene.io, timers: { after, soon: (fire) => timers.soon(fire) } };
+  scene.open("wal");
+  expect(scene.values(200)).toBe("v200");
+});

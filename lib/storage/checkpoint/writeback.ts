@@ -257,11 +257,12 @@ export class Writeback {
     this.#busyMs += busyMs;
     if (this.#toFlush.size === 0 || this.#isHurried) this.#busyMs = 0;
     if (this.#busyMs < BUSY_MS || this.#pause !== null) return;
+    // The timer keeps the process alive, because a start may wait for this flush before it has opened a listener.
     this.#pause = this.#io.timers.after(this.#busyMs * PAUSE_FACTOR, () => {
       this.#pause = null;
       this.look();
       this.#notifyWaiters();
-    }, false);
+    });
     this.#busyMs = 0;
   }
 

@@ -6,6 +6,7 @@ import { type NodeController, NotController, RemoteCommands } from "../controlle
 import type { LocalDisk, PeerNetwork, RaftHistory } from "../peers/mod.ts";
 import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
+import { type MetadataImage, type PartitionImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
 import { CorruptLog, CorruptRaft, DAMAGED_FOLDER, type DirectoryRepair, type NodeStorage, RETIRED } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { findFork, historyOf } from "./old_copies/fork.ts";
@@ -42,6 +43,8 @@ export class OutdatedCheck implements LocalDisk {
   readonly #controller: () => NodeController | null;
   readonly #onOutdated: (error: OutdatedDirectory) => void;
   #phase: "starting" | "outdated" | "running" | "reported" = "starting";
+  /** Whether each replica of this node leads after a crash only if its log is as good as that of another eligible one. */
+  #areLogsCompared = false;
 
   /** @param onOutdated called at most once, and only before `started`. It must end the start. */
   constructor(io: Io, storage: NodeStorage, controller: () => NodeController | null, onOutdated: (error: OutdatedDirectory) => void) {
@@ -67,6 +70,14 @@ export class OutdatedCheck implements LocalDisk {
 
   sequence(): number | null {
     return this.#controller()?.core.isLearner !== false || this.#phase === "outdated" ? null : this.#storage.walSequence;
+  }
+
+  /** Call this before the broker registers. */
+  registering(image: MetadataImage): void {
+    const { nodeId } = this.#storage.identity;
+    const isOnlyCopy = ({ isr, elr }: PartitionImage) => isr.length + elr.length === 1 && (isr[0] ?? elr[0]) === nodeId;
+    this.#areLogsCompared = versionLevel(image) >= VERSION_LEVELS.faultModel &&
+      !image.topics.values().some(({ partitions }) => partitions.some(isOnlyCopy));
   }
 
   /** Call this when the start is complete. The node has then caught up with a majority that did not know better. */
@@ -115,12 +126,14 @@ export class OutdatedCheck implements LocalDisk {
       this.#io.fatal(EXIT_SOFTWARE, `Cannot continue: ${found}. Start the node again. It then copies the data of the others`);
       return problem;
     }
-    if (this.#phase === "running") {
+    // Raft confirms nothing in the last frame, and an election has compared each log with an intact one (decision 91).
+    const isHarmless = missingCommits === 1 && this.#areLogsCompared;
+    if (this.#phase === "running" && !isHarmless) {
       log("error", "This node was started with an old copy of its data directory. Records that only this node had may be lost", { found });
       this.keeper.noticeOldCopy();
       this.#controller()?.resign(); // Below version level 6, the other node follows only a leader that has forgotten nothing.
     }
-    this.#phase = "reported";
+    if (!isHarmless) this.#phase = "reported";
     return null;
   }
 }

@@ -617,6 +617,7 @@ async function register(
   const membership = new Membership({ io, controller, id: nodeId, rules, departure, onReplaced: () => server.refuseClients(DISK_STALLED) });
   attempt.onFailure(() => membership.close());
   const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
+  links?.disk.registering(controller.image);
   const { cleanEpoch } = storage;
   const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId, cleanEpoch };
   // Watch the disk before registering: from then on, producers may have to wait for this node.

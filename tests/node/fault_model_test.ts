@@ -30,6 +30,9 @@ async function startMaintenance(): Promise<TestCluster> {
   await createTopic(cluster, "orders", [[2, 3, 1]]);
   await send(cluster, "on all nodes");
   await cluster.stop(1);
+  for (const { controller, services } of [2, 3].map((id) => cluster.node(id))) {
+    await controller.catchUp(services.io.deadlines.in("test", 30_000));
+  }
   return cluster;
 }
 
@@ -43,12 +46,12 @@ async function crashDuringWrite(cluster: TestCluster): Promise<void> {
 }
 
 /** Expects that the cluster has healed by itself, and has exactly these records. */
-async function expectHealed(cluster: TestCluster, values: readonly string[]): Promise<void> {
+async function expectHealed(cluster: TestCluster, values: readonly string[], tolerated?: Finding["id"]): Promise<void> {
   await cluster.until((image) => stateOf(image).isr.length === 3 && stateOf(image).doubtful === undefined);
   await send(cluster, "end");
   expect(await valuesOf(cluster, values.length + 1)).toEqual([...values, "end"]);
   expect(stateOf(cluster.node(1).controller.image).uncleanEpoch).toBe(0);
-  expect((await doctor(cluster)).filter(({ severity }) => severity === "error")).toEqual([]);
+  expect((await doctor(cluster)).filter(({ id, severity }) => severity === "error" && id !== tolerated)).toEqual([]);
 }
 
 type Fault = (cluster: TestCluster) => Promise<() => unknown>;
@@ -74,6 +77,22 @@ test.each(Object.keys(FAULTS))("a crashed node waits for the other replica that 
   const finding = (await doctor(cluster)).find(({ id }) => id === "partitions-leaderless");
   expect(finding?.fixes[0]?.action).toStartWith("Bring node 3 back");
 
+  await cluster.start(3);
+  // The snapshot may also lack changes of the metadata, which `doctor` then reports.
+  await expectHealed(cluster, ["on all nodes", "acknowledged"], name.includes("snapshot") ? "old-copy-used" : undefined);
+});
+
+test("a damaged last frame is no loss, even if the returning node has witnessed it", async () => {
+  await using cluster = await startMaintenance();
+  const damage = await FAULTS["one bit changes in its last WAL frame"]!(cluster);
+  await send(cluster, "acknowledged");
+  const { identity, walSequence } = cluster.node(2).services.storage as NodeStorage;
+  const { witness } = cluster.node(3).services.storage as NodeStorage;
+  await untilTrue(cluster, () => witness.sequenceBefore({ ...identity, incarnationId: null }) >= walSequence, 3);
+  await witness.close(true);
+  for (const id of [2, 3]) cluster.kill(id);
+  await damage();
+  await startNodes(cluster, 1, 2);
   await cluster.start(3);
   await expectHealed(cluster, ["on all nodes", "acknowledged"]);
 });

@@ -1,5 +1,6 @@
 /** The access rules of the HTTP API, on three nodes. Requests go to node 1, and node 2 has the data, so that requests are forwarded. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { VERSION_LEVEL_MAX } from "../../lib/state/mod.ts";
 import { forwardHttp } from "../../lib/admin/forwarding.ts";
 import { passwordChanges } from "../../lib/broker/mod.ts";
 import { STANDARD_AUTHORIZER } from "../../lib/config/mod.ts";
@@ -109,7 +110,7 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   listClusterConfigs: ["GET /v1/cluster/configs", [ofCluster("describe-configs")]],
   changeClusterConfigs: ["PATCH /v1/cluster/configs", [ofCluster("alter-configs")], SET],
   getVersionLevel: ["GET /v1/version-level", [ofCluster("describe")]],
-  raiseVersionLevel: ["PUT /v1/version-level", [ofCluster("alter")], { level: 5 }],
+  raiseVersionLevel: ["PUT /v1/version-level", [ofCluster("alter")], { level: VERSION_LEVEL_MAX }],
   checkStop: ["GET /v1/stop-check", [ofCluster("describe")]],
   listUsers: ["GET /v1/users", [ofCluster("describe")]],
   setUser: ["PUT /v1/users/bob", [ofCluster("alter")], { password: "bob-secret" }],

@@ -33,8 +33,8 @@ Records of aborted transactions are left out. If a file ends before the end of a
   },
   arguments: { selection: { ...SELECTION, help: "the records to print" } },
   examples: [
+    { command: "barnabas set-aside export orders:3 | barnabas produce orders --format json", does: "write the records back" },
     { command: "barnabas set-aside export orders > lost.jsonl", does: "save the records" },
-    { command: "barnabas set-aside export orders:3 | barnabas produce orders --format json", does: "write them back" },
   ],
   async run(context, { flags, args }) {
     const { out, host } = context;

@@ -36,7 +36,7 @@ import { injectOneAtATime } from "../cluster/one_at_a_time.ts";
 import { withOutdatedReads, withUnconfirmedDeletions } from "../cluster/outdated_reads.ts";
 import type { Isolation } from "../cluster/replica_records.ts";
 import { destroyedRecords, lossFindings } from "../cluster/set_aside.ts";
-import { possibleLosses, withUncleanElections } from "../cluster/unclean_elections.ts";
+import { possibleLosses, watchUncleanElections, withUncleanElections } from "../cluster/unclean_elections.ts";
 import { applyVoterFault } from "../cluster/voters.ts";
 import { heldForClients } from "./resource_leak_check.ts";
 import { networkOptionsOf } from "./knobs.ts";
@@ -85,7 +85,10 @@ export class BrokerRun {
     const checks = this.#clusterChecks = plan.nodes === 1 ? null : new ClusterChecks(world, this.#hasDrift, badDisks);
     this.#nodes = new Nodes(world, this.#network, plan, {
       hasAdminApi: plan.workloads.some(({ knobs }) => (knobs["httpShare"] ?? 0) > 0),
-      onStarted: (node) => this.#mayFork || checks?.watch(node),
+      onStarted: (node) => {
+        if (!this.#mayFork) checks?.watch(node);
+        if (this.#isUnclean) watchUncleanElections(world, node, () => this.#nodes.running);
+      },
     });
     this.#network.addLoadBalancer(BALANCER, (client) => this.#nodes.chooseHost(client));
     this.#workloads = plan.workloads.map((own) => ({ workload: workloadOf(own.kind), context: this.#contextFor(own) }));

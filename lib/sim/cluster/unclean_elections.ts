@@ -1,6 +1,33 @@
-/** Relaxes the history checks for partitions with unclean elections. The usual rules apply again after the last such election. */
+/** Checks the winners of unclean elections, and relaxes the history checks for their partitions until the last such election. */
+import type { RunningNode } from "../../node/mod.ts";
+import type { LocalPartition } from "../../replication/mod.ts";
+import type { MetadataImage } from "../../state/mod.ts";
+import type { NodeStorage } from "../../storage/mod.ts";
 import type { History, HistoryEvent } from "../history.ts";
 import { byPartition, changesOf, eventsOf, latestEffectAt, partitionName } from "../oracles/facts.ts";
+import type { World } from "../world.ts";
+
+/** Checks each unclean election that this node wins: no other replica that has taken part has a better log. */
+export function watchUncleanElections(world: World, winner: RunningNode, running: () => readonly RunningNode[]): void {
+  const hasTakenPart = ({ services: { nodeId, storage } }: RunningNode, { brokers }: MetadataImage): boolean =>
+    brokers.get(nodeId)?.fenced === false && brokers.get(nodeId)!.brokerEpoch === (storage as NodeStorage).brokerEpoch;
+  winner.controller.onApplied(({ topicsChanged }, image) => {
+    for (const { name, topicId, partitions } of hasTakenPart(winner, image) ? topicsChanged : []) {
+      for (const { partition, leader, leaderEpoch, uncleanEpoch } of partitions) {
+        if (leader !== winner.services.nodeId || uncleanEpoch !== leaderEpoch || uncleanEpoch === 0) continue;
+        const replicaOn = ({ services }: RunningNode) => services.partitions.byId(topicId, partition) as LocalPartition | null;
+        const own = replicaOn(winner)!.logEnd;
+        for (const node of running().filter((node) => hasTakenPart(node, image))) {
+          const other = replicaOn(node);
+          if (other?.leaderEpoch !== leaderEpoch - 1 || (other.logEnd.epoch - own.epoch || other.logEnd.endOffset - own.endOffset) <= 0) {
+            continue;
+          }
+          world.fail(`best-log: node ${leader} leads ${name}-${partition}, but node ${node.services.nodeId} has a better log`);
+        }
+      }
+    }
+  });
+}
 
 /**
  * Returns a copy of the history in which an unclean election may undo all earlier operations on its partition:

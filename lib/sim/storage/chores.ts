@@ -5,6 +5,7 @@
 import { Closed, DeadlineExceeded } from "../../io/mod.ts";
 import { Actor } from "./actor.ts";
 import { Violation } from "../world.ts";
+import { retainAlone } from "./retain_alone.ts";
 import type { RunningNode, StorageRun } from "./run.ts";
 import type { Knobs } from "./settings.ts";
 
@@ -101,4 +102,5 @@ export function recreate({ topics, world }: StorageRun, node: RunningNode, name:
   const delta = { topicsCreated: [created], topicsDeleted: [deleted], topicsChanged: [], brokersChanged: false, configsChanged: [] };
   world.coveragePoint("sim.storage.recreated");
   node.replicas.apply(delta, topics.image(node.leaderEpoch));
+  retainAlone(node.storage);
 }

@@ -5,6 +5,7 @@
 import { Closed, DeadlineExceeded, type Io, IoFailed } from "../../io/mod.ts";
 import { nodeId } from "../../protocol/mod.ts";
 import { ReplicaSet } from "../../replication/mod.ts";
+import { retainAlone } from "./retain_alone.ts";
 import {
   CorruptLog,
   DataDirectoryRefused,
@@ -230,6 +231,7 @@ export class StorageRun {
         warn: () => this.world.coveragePoint("sim.storage.orphan"),
       });
       replicas.start(this.topics.image(leaderEpoch));
+      retainAlone(storage);
       this.serving = { io, incarnation, storage, replicas, leaderEpoch, frames: new Frames(), heldReads: 0 };
       for (const workload of this.workloads) workload.started(this.serving);
     } catch (error) {

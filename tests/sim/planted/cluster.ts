@@ -224,6 +224,13 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "a.endOffset - b.endOffset",
   },
   {
+    name: "an unclean election chooses the first running replica",
+    tier: "operator",
+    file: "lib/state/metadata/partitions/best_log.ts",
+    line: "isUnclean ? [byEnd, byDamage]",
+    wrong: "isUnclean ? [() => 0, () => 0]",
+  },
+  {
     name: "a crashed replica stops being eligible",
     tier,
     file: "lib/state/metadata/nodes/decide_brokers.ts",

@@ -1,7 +1,6 @@
 /** Lists, reads and deletes the records that the nodes have set aside. Source: docs/decisions/95_set_aside.md. */
 import { z } from "@hono/zod-openapi";
 import type { Call } from "../../../broker/mod.ts";
-import { nodeId } from "../../../protocol/mod.ts";
 import { oldCopyWitnesses, reportedFiles } from "../../diagnosis/set_aside.ts";
 import type { History } from "../../history/history.ts";
 import { onCluster, onTopic } from "../access.ts";
@@ -9,6 +8,7 @@ import { missingNodes, NodeQuery } from "../every_node.ts";
 import type { Api } from "../operation.ts";
 import { brokerParam, count, field, flag, integerParam, offset, OFFSET_MAX, partitionIndex, text, topicName } from "../params.ts";
 import { Refused } from "../status.ts";
+import { brokerWithId } from "../topic_schemas.ts";
 
 const tag = "records";
 /** Maximum number of files in the answer of one node, and in one deletion. */
@@ -107,7 +107,7 @@ export function setAsideRoutes(api: Api, history: History): void {
     answers: { 200: "About 500 KB of batches" },
     problems: [404, 507],
   }, async ({ params, query: { node, position = 0 }, ...call }) => {
-    const body = await localBatches.askOne(history, nodeId(node), { ...params, position }, call);
+    const body = await localBatches.askOne(history, brokerWithId(node, history.services).id, { ...params, position }, call);
     if (body === undefined) {
       throw new Refused("BROKER_NOT_AVAILABLE", `Node ${node} does not return the file: check that it runs, and its log`);
     }

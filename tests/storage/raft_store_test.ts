@@ -4,6 +4,7 @@ import { createDeadlines, type Deadline } from "../../lib/io/mod.ts";
 import type { Entry, NodeId } from "../../lib/raft/types.ts";
 import { openStorage, type RaftStore } from "../../lib/storage/mod.ts";
 import { ManualTime } from "../io/manual_time.ts";
+import { changeByte, namesIn } from "../support/files.ts";
 import { faultyDisk } from "./faulty_disk.ts";
 import { deadline, DIRECTORY, memory, SETTINGS, testIo } from "./setup.ts";
 
@@ -114,4 +115,17 @@ test("after an interrupted checkpoint, the WAL may begin behind the end of a log
 test.each([2, 3])("after an interrupted checkpoint, the WAL brings back no entry that snapshot %p has removed", async (index) => {
   const meta = { index, term: 2, voters: [1 as NodeId] };
   expect(await afterInterruptedCheckpoint((raft, until) => raft.saveSnapshot(meta, new Uint8Array([9]), until))).toBe("");
+});
+
+test("in a cluster, damage to the latest confirmed entry is not taken for a torn write", async () => {
+  const disk = memory();
+  const faulty = faultyDisk(disk);
+  const io = testIo(faulty);
+  const settings = { ...SETTINGS, isInCluster: true };
+  const storage = await openStorage(io, settings, DIRECTORY);
+  await storage.raft.persist(null, [{ ...entry(1, 1), data: new TextEncoder().encode("confirmed") }], deadline(io));
+  await faulty.kill();
+  const name = (await namesIn(disk, `${DIRECTORY}/wal`)).find((name) => name.endsWith(".wal"));
+  await changeByte(disk, `${DIRECTORY}/wal/${name}`, (bytes) => bytes.indexOf("confirmed"));
+  await expect(openStorage(testIo(faultyDisk(disk)), settings, DIRECTORY)).rejects.toThrow("valid data follows");
 });

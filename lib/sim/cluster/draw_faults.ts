@@ -188,12 +188,14 @@ export function drawForgetfulDisk(draws: Draws, situation: Situation): Replaceme
 export function drawMaintenance(draws: Draws, bad: ReplacementFault, { nodes }: Situation): readonly Fault[] {
   const others = Array.from({ length: nodes }, (_, at) => at + 1).filter((node) => node !== bad.node);
   const stopped = draws.pick(others);
-  const stopAt = Math.max(FIRST_AT_MS, bad.at - duration(draws, 3_000));
+  const stopAt = Math.max(FIRST_AT_MS, bad.at - Math.round(draws.between(10, 2_000)));
   const failsAt = bad.at + (bad.kind === "oldCopy" ? bad.ageMs + 1 : 0);
+  // The two others need about two seconds to elect a controller, and to fence the crashed node.
+  const lateMs = draws.chance(0.7) ? Math.round(draws.between(2_000, 5_000)) : duration(draws, 2_000);
   const crashed = draws.pick(others.filter((node) => node !== stopped));
   return [
     { kind: draws.pick(["stop", "kill"] as const), at: stopAt, node: stopped, forMs: failsAt - stopAt + duration(draws, 500) },
-    { kind: draws.pick(["kill", "powerLoss"] as const), at: failsAt, node: crashed, forMs: bad.forMs + duration(draws, 5_000) },
+    { kind: draws.pick(["kill", "powerLoss"] as const), at: failsAt, node: crashed, forMs: bad.forMs + lateMs },
   ];
 }
 

@@ -231,6 +231,13 @@ export const PLANTED: readonly PlantedBug[] = [
     wrong: "isUnclean ? [() => 0, () => 0]",
   },
   {
+    name: "nodes do not notice that an old copy has forked the metadata",
+    tier: "operator",
+    file: "lib/node/repair.ts",
+    line: "const fork = own && findFork(own, other);",
+    wrong: "const fork = own && null;",
+  },
+  {
     name: "a crashed replica stops being eligible",
     tier,
     file: "lib/state/metadata/nodes/decide_brokers.ts",

@@ -103,7 +103,7 @@ import {
   type RaftTuning,
   storageSettings,
 } from "./settings.ts";
-import { type MetadataRules, topicNameProblem } from "../state/mod.ts";
+import { type MetadataRules, topicNameProblem, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
 import {
   DataDirectoryRefused,
   type DirectoryRepair,
@@ -609,7 +609,7 @@ async function listen({ listeners, attempt, tls }: StartContext, server: KafkaSe
 /** Registers this node, and its broker if it has one. The broker can lead partitions from then on. */
 async function register(
   { io, nodeId, seat, settings, attempt }: StartContext,
-  { storage, links, controller }: Core,
+  { storage, links, controller, replicas }: Core,
   { server, listeners, rules }: Pick<NodeParts, "server" | "listeners"> & { readonly rules: MetadataRules },
 ): Promise<Membership> {
   const { directoryId } = storage.identity;
@@ -619,7 +619,16 @@ async function register(
   const isReplacement = links !== null && hasLostData(controller.image, nodeId, directoryId);
   links?.disk.registering(controller.image);
   const { cleanEpoch } = storage;
-  const registration = { id: nodeId, rack: settings.brokerRack || null, endpoints: listeners.map(endpointOf), directoryId, cleanEpoch };
+  const comparesLogs = links !== null && !isReplacement && versionLevel(controller.image) < VERSION_LEVELS.faultModel;
+  const shorterLogs = comparesLogs ? await attempt.unlessInterrupted(links.replicator.shorterLogs(replicas.all())) : [];
+  const registration = {
+    id: nodeId,
+    rack: settings.brokerRack || null,
+    endpoints: listeners.map(endpointOf),
+    directoryId,
+    cleanEpoch,
+    shorterLogs,
+  };
   // Watch the disk before registering: from then on, producers may have to wait for this node.
   if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
   if (links !== null) await attempt.unlessInterrupted(links.roster.register(attempt.deadline));

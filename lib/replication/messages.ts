@@ -103,6 +103,9 @@ export const ReadReplica = api(
   }),
 );
 
+/** The `partitionEpoch` with which a restarted node asks below version level 6. See `log_comparison.ts`. */
+export const ANY_EPOCH = -1;
+
 /** Asks where the logs of another node end, for an election (`controller/brokers/log_elections.ts`). */
 export const LogEnds = api(
   "PeerLogEnds",
@@ -111,7 +114,7 @@ export const LogEnds = api(
     apiKey: LOG_ENDS_KEY,
     versions,
     flexible: 0,
-    fields: { partitions: array({ topicId: uuid, partition: int32, partitionEpoch: tagged(0, 10, int32, -1) }) },
+    fields: { partitions: array({ topicId: uuid, partition: int32, partitionEpoch: tagged(0, 10, int32, ANY_EPOCH) }) },
   }),
   message({
     name: "PeerLogEndsResponse",

@@ -78,6 +78,9 @@ export class ReplicaSet implements Partitions {
   get isRegistered(): boolean {
     return this.#previousEpoch === undefined;
   }
+  get hasLostData(): boolean {
+    return this.#hasLostData;
+  }
 
   byName(topic: string, partition: number): Partition | null {
     return this.#partitionOf(this.#byName.get(topic), partition);

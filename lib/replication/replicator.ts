@@ -1,7 +1,7 @@
 /** Copies the records of the partitions that this node leads to their followers, and keeps the in-sync replicas up to date. */
 import type { PeerNetwork } from "../peers/mod.ts";
 import type { NodeId, TopicIdPartition } from "../protocol/mod.ts";
-import { isMoving } from "../state/mod.ts";
+import { isMoving, type ShorterLog } from "../state/mod.ts";
 import { ByteBucket, type CopyRates, UNLIMITED_RATES } from "./leader/copy_throttle.ts";
 import { Departure } from "./leader/departure.ts";
 import { type FollowerLag, FollowerLags } from "./leader/follower_lags.ts";
@@ -10,6 +10,7 @@ import { FollowerProgress } from "./leader/follower_progress.ts";
 import { Resignations } from "./leader/resignations.ts";
 import { SlowFollowerCheck } from "./leader/slow_follower_check.ts";
 import { InSyncChanges, type InSyncController } from "./leader/in_sync_changes.ts";
+import { findShorterLogs } from "./comparison/log_comparison.ts";
 import { OutdatedMetadata } from "./outdated_metadata.ts";
 import type { LocalPartition, ReplicationListener } from "./partition/partition.ts";
 import { RemoteReplicas } from "./comparison/remote_replicas.ts";
@@ -92,6 +93,12 @@ export class Replicator implements ReplicationListener {
       },
     });
     this.remote = new RemoteReplicas(io, this.#senders);
+  }
+
+  /** Returns the partitions in which other replicas have more records. Call this once, before the broker registers. */
+  shorterLogs(partitions: Iterable<LocalPartition>): Promise<readonly ShorterLog[]> {
+    const { context: { io, roundTrips }, nodeId } = this.#network;
+    return findShorterLogs(io, nodeId, [...this.#senders.values()], partitions, roundTrips.longestMs);
   }
 
   /** Starts or stops replicating a partition after its leader or replicas have changed. */

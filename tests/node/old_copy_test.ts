@@ -47,8 +47,8 @@ test("a copy of a running node catches up while the others run, and votes again"
   expect(await readAll(cluster)).toEqual(inEachPartition("before", "after"));
 });
 
-test("a copy from the last moments before all nodes crash loses nothing", async () => {
-  await using cluster = await startWithOrders();
+test.each([5, 6])("a copy from the last moments before all nodes crash loses nothing at version level %d", async (levelMax) => {
+  await using cluster = await startWithOrders({ tuningOf: () => ({ levelMax }) });
   await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
   const send = (value: string) => Promise.all([0, 1, 2].map((partition) => producer.send({ topic: "orders", partition, value })));
   await send("before");

@@ -86,6 +86,7 @@ export class Replica {
     this.replicas.start(this.metadata);
     receiver.serve({
       byId: (topicId, partition) => this.replicas?.byId(topicId, partition) ?? null,
+      hasLostData: false,
       isRegistered: true,
     });
     world.run({ kind: "registerBroker", broker: { id: this.id, rack: null, endpoints: [], directoryId: ZERO_UUID } });

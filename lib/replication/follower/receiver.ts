@@ -7,13 +7,24 @@ import { BufferPool, type BufferRef, type Io } from "../../io/mod.ts";
 import { decode, DecodeError, type Reader, type RequestPrefix, type Uuid } from "../../protocol/mod.ts";
 import type { LogEnd } from "../../state/mod.ts";
 import { PURPOSE } from "../leader/sender.ts";
-import { COPY_RESULTS, type CopyResult, DigestReplica, LogEnds, type LogEndsQuery, ReadReplica, Replicate } from "../messages.ts";
+import {
+  ANY_EPOCH,
+  COPY_RESULTS,
+  type CopyResult,
+  DigestReplica,
+  LogEnds,
+  type LogEndsQuery,
+  ReadReplica,
+  Replicate,
+} from "../messages.ts";
 import type { LocalPartition } from "../partition/partition.ts";
 import { answerDigest, answerRead } from "../comparison/remote_replicas.ts";
 
 /** The partitions of this node. */
 export interface ServedReplicas {
   byId(topicId: Uuid, partition: number): LocalPartition | null;
+  /** Whether this node has lost or forgotten data, and the metadata does not show that yet. */
+  readonly hasLostData: boolean;
   /** Whether the metadata has the registration of this process. */
   readonly isRegistered: boolean;
 }
@@ -29,6 +40,8 @@ export class ReplicaReceiver implements PurposeHandler {
   readonly #io: Io;
   readonly #network: PeerNetwork;
   #replicas: ServedReplicas | null = null;
+  /** Answers to restarted nodes that wait for `serve`, at most one per connection. */
+  readonly #postponed = new Map<IncomingConnection, () => void>();
   /** Returns whether this node must not join the ISR of a partition, even if it has all records. The leader then tries again later. */
   staysOutOfSync: (partition: LocalPartition) => boolean = () => false;
   isDiskFull: () => boolean = () => false;
@@ -44,10 +57,14 @@ export class ReplicaReceiver implements PurposeHandler {
   /** Starts accepting records. Before this call, the receiver answers `busy` for every partition, which makes the leaders retry. */
   serve(replicas: ServedReplicas): void {
     this.#replicas = replicas;
+    for (const answer of this.#postponed.values()) answer();
+    this.#postponed.clear();
   }
 
   onOpen(): void {}
-  onClose(): void {}
+  onClose(connection: IncomingConnection): void {
+    this.#postponed.delete(connection);
+  }
 
   onRequest(
     connection: IncomingConnection,
@@ -63,7 +80,11 @@ export class ReplicaReceiver implements PurposeHandler {
         : answerDigest(this.#io, log, range).then((response) => connection.respond(DigestReplica, correlationId, response)));
     }
     if (apiKey === LogEnds.key) {
-      return connection.respond(LogEnds, correlationId, { partitions: this.logEnds(decode(LogEnds.request, apiVersion, body).partitions) });
+      const { partitions } = decode(LogEnds.request, apiVersion, body);
+      const answer = () => connection.respond(LogEnds, correlationId, { partitions: this.logEnds(partitions) });
+      return this.#replicas === null && partitions[0]?.partitionEpoch === ANY_EPOCH
+        ? void this.#postponed.set(connection, answer)
+        : answer();
     }
     if (apiKey !== Replicate.key) throw new DecodeError("request header", "apiKey", `${apiKey} is unknown`, 0);
     const { partitions } = decode(Replicate.request, apiVersion, body);
@@ -103,6 +124,9 @@ export class ReplicaReceiver implements PurposeHandler {
   logEnds(partitions: LogEndsQuery): readonly LogEnd[] {
     return partitions.map(({ topicId, partition, partitionEpoch }) => {
       const replica = this.#replicas?.byId(topicId, partition);
+      if (partitionEpoch === ANY_EPOCH) {
+        return !replica || replica.logEnd.isDamaged || this.#replicas!.hasLostData ? NO_LOG : replica.committableEnd;
+      }
       return replica?.image.partitionEpoch === partitionEpoch && this.#replicas!.isRegistered ? replica.logEnd : NO_LOG;
     });
   }

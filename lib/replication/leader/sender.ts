@@ -109,6 +109,7 @@ export class FollowerSender {
   #throttleTimer: Timer | null = null;
   readonly #events: SenderEvents;
   readonly #slowCheck: SlowFollowerCheck;
+  #onConnected: (() => void) | null = null;
   #inFlightBytes = 0;
   #inFlightRequests = 0;
   /** Number of segment file reads that are in progress, or whose records have not been sent yet. */
@@ -130,6 +131,7 @@ export class FollowerSender {
       onOpen: () => {
         for (const { throttle } of this.#followed.values()) throttle.restart();
         this.#slowCheck.connected();
+        this.#onConnected?.();
         this.#schedule();
       },
       onWritable: () => this.#schedule(),
@@ -161,6 +163,14 @@ export class FollowerSender {
 
   get isUnreachable(): boolean {
     return this.#slowCheck.isUnreachable;
+  }
+
+  /** Lets the comparison of logs use the connection. See `ComparedNode`. */
+  whileConnected(use: (connection: OutgoingConnection) => void): { cancel(): void } {
+    const connection = this.#connection;
+    this.#onConnected = () => use(connection);
+    if (connection.isOpen) this.#onConnected();
+    return { cancel: () => void (this.#onConnected = null) };
   }
 
   /** Returns whether the follower has been behind or unreachable for too long. */

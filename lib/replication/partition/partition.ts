@@ -233,6 +233,11 @@ export class LocalPartition implements Partition {
     const endOffset = this.isDamaged ? 0 : this.#log.logEndOffset;
     return { epoch: this.#log.epochAt(endOffset - 1), endOffset, isDamaged: this.mustResign || this.isUnverified };
   }
+  /** End of the records that may be committed. Only a leader knows that its later records are not. */
+  get committableEnd(): LogEnd {
+    if (!this.isLeader || !this.isHighWatermarkCurrent) return this.logEnd;
+    return { ...this.logEnd, epoch: this.#log.epochAt(this.highWatermark - 1), endOffset: this.highWatermark };
+  }
   get purgeOffset(): number {
     return this.#log.purgeOffset;
   }

@@ -97,6 +97,15 @@ export interface BrokerToRegister {
   readonly endpoints: readonly EndpointImage[];
   /** The broker epoch of the process that has stopped cleanly on this data directory (KIP-966). Absent after a crash. */
   readonly cleanEpoch?: number | undefined;
+  /** Partitions that the broker must not lead before it has caught up. Ignored from version level 6 on. */
+  readonly shorterLogs?: readonly ShorterLog[];
+}
+
+/** A partition in which a restarted broker lacks records that the broker `longerOn` has. They may be committed. */
+export interface ShorterLog {
+  readonly topicId: Uuid;
+  readonly partition: number;
+  readonly longerOn: NodeId;
 }
 
 /** Identifies one run of a broker by its broker epoch. Commands with the epoch of an earlier run have no effect. */

@@ -241,8 +241,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a crashed replica stops being eligible",
     tier,
     file: "lib/state/metadata/nodes/decide_brokers.ts",
-    line: "if (hasLostData) next = forgetReplica",
-    wrong: "if (hasLostData || isInDoubt && next.isr.length + next.elr.length > 1) next = forgetReplica",
+    line: "if (hasLostData || isShorter) next = forgetReplica",
+    wrong: "if (hasLostData || isShorter || isInDoubt && next.isr.length + next.elr.length > 1) next = forgetReplica",
   },
   {
     name: "Raft confirms an entry that is in the last frame of the WAL",

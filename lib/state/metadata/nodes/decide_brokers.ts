@@ -24,11 +24,11 @@ import { VERSION_LEVELS, versionLevel } from "../version_level.ts";
  *
  * The broker gives up leadership of its partitions where possible, because the restart may have lost unsynced records. It stays in the
  * ISRs, because committed records are always synced. But unless its last process has stopped cleanly, its replicas are doubtful. A broker
- * with a new data directory has lost all its data, and is removed from the ISRs.
+ * with a new data directory has lost all its data, and is removed from the ISRs. Below version level 6, so is a broker with a shorter log.
  */
 export function registerBroker(
   state: MetadataState,
-  { id, rack, endpoints, directoryId = ZERO_UUID, cleanEpoch }: BrokerToRegister,
+  { id, rack, endpoints, directoryId = ZERO_UUID, cleanEpoch, shorterLogs = [] }: BrokerToRegister,
   rules: MetadataRules,
 ): Decision<MetadataRecord, number> {
   // The node was removed during its start. It exits when it learns that.
@@ -37,11 +37,16 @@ export function registerBroker(
   const before = state.brokers.get(id)?.directoryId ?? ZERO_UUID;
   const hasLostData = before !== ZERO_UUID && before !== directoryId;
   const isOther = (other: NodeId) => other !== id && isActive(state, other);
-  const isInDoubt = cleanEpoch !== state.brokers.get(id)?.brokerEpoch && versionLevel(state) >= VERSION_LEVELS.faultModel;
+  const storesDoubt = versionLevel(state) >= VERSION_LEVELS.faultModel;
+  const isInDoubt = storesDoubt && cleanEpoch !== state.brokers.get(id)?.brokerEpoch;
+  const longerOn = new Map(storesDoubt ? [] : shorterLogs.map((log) => [`${log.topicId}/${log.partition}`, log.longerOn]));
   const changed = changePartitions(state, (partition, topic) => {
     const minInSync = minInSyncOf(state, topic.configs, rules);
     let next = isInDoubt ? withDoubt(partition, id) : partition;
-    if (hasLostData) next = forgetReplica(next, id, minInSync);
+    const longer = longerOn.size === 0 ? undefined : longerOn.get(`${topic.topicId}/${partition.partition}`);
+    // The broker names only the first longer log. That replica may have left the ISR since, because a third one has still more records.
+    const isShorter = longer !== undefined && ([...partition.isr, ...partition.elr].includes(longer) || partition.isr.some(isOther));
+    if (hasLostData || isShorter) next = forgetReplica(next, id, minInSync);
     if (next.leader === id && (hasLostData || next.replicas.length > 1)) next = electLeader(next, isOther, minInSync);
     next = electLeader(next, (other) => other === id || isOther(other), minInSync);
     // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.

@@ -361,6 +361,8 @@ export interface SetAside {
   keep(removal: Removal): Promise<void>;
   /** Reads some batches from a byte position on. Returns none at the end, and null for an unknown file. @throws {CorruptLog} */
   read(id: string, position: number): Promise<Uint8Array | null>;
+  /** Reads like `read`. If no intact batch begins at the position, returns the next position at which one may begin. */
+  readOrSkip(id: string, position: number): Promise<Uint8Array | number | null>;
   /** Deletes files, and returns their number. */
   delete(isChosen: (file: SetAsideFile) => boolean): Promise<number>;
   /** Sets `hasSuspicion`. The value is durable when this resolves. */

@@ -4,7 +4,8 @@ import type { Finding } from "../../lib/admin/diagnosis/mod.ts";
 import { Producer } from "../../lib/connect.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import { runWith } from "../cli/fake.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { DIRECTORY, TestCluster } from "../support/cluster.ts";
+import { changeByte, namesIn } from "../support/files.ts";
 import { allInSync, createTopic, inEachPartition, readAll, startWithOrders, useLog, write } from "./orders.ts";
 
 setDefaultTimeout(60_000);
@@ -83,6 +84,12 @@ test("after an unclean election, doctor reports the lost records until they are 
     { keyBase64: "/wAB", value: null, timestamp: 5, headers: [{ key: "h", valueBase64: "/wAB" }] },
     { value: "committed" },
   ]);
+
+  // The damaged batch is the marker of the aborted transaction. The later commit must not count for it.
+  const [name] = await namesIn(cluster.disk(1), `${DIRECTORY}/set-aside`);
+  await changeByte(cluster.disk(1), `${DIRECTORY}/set-aside/${name}`, (bytes) => bytes.indexOf("aborted") + 50);
+  const partial = await cli(cluster, "set-aside", "export", "orders", "--open-transactions", "skip");
+  expect(partial).toMatchObject({ code: 1, out: input, error: expect.stringContaining('A file of "orders-0" is damaged') });
 
   expect((await cli(cluster, "set-aside", "delete")).error).toContain('Deletes 4 set-aside records of "orders"');
   expect(await cli(cluster, "set-aside", "delete", "orders", "--yes")).toMatchObject({ code: 0, out: "Deleted 1 file\n" });

@@ -19,6 +19,9 @@ import { gapIn, listFiles, SELECTION, type SetAsideFile } from "./files.ts";
 
 const DECOMPRESSED_BYTES_MAX = 1 << 30;
 
+/** A file, and all nodes that have it. */
+type Copies = SetAsideFile & { readonly nodes: readonly number[] };
+
 export const exportRecords = command({
   name: "export",
   summary: "print set-aside records as JSON lines",
@@ -40,11 +43,14 @@ Records of aborted transactions are left out. If a file ends before the end of a
     const { out, host } = context;
     const api = await openApi(context, flags);
     const list = await listFiles(api, args.selection);
-    const files = [...new Map(list.files.map((file) => [file.id, file])).values()];
+    const files = Array.from(
+      Map.groupBy(list.files, ({ id }) => id).values(),
+      (copies) => ({ ...copies[0]!, nodes: copies.map(({ node }) => node) }),
+    );
     const choice = flags["open-transactions"];
-    const outcomes = [];
+    const outcomes: Awaited<ReturnType<typeof transactionsIn>>[] = [];
     for (const file of files) outcomes.push(await transactionsIn(api, file));
-    const openCount = outcomes.reduce((sum, { open }) => sum + open.size, 0);
+    const openCount = outcomes.reduce((sum, { open }) => sum + open.length, 0);
     if (openCount > 0 && choice === null) {
       throw new UsageError(`The outcome of ${counted(openCount, "transaction")} is unknown: add "--open-transactions include" or "skip"`);
     }
@@ -52,8 +58,10 @@ Records of aborted transactions are left out. If a file ends before the end of a
     let recordCount = 0;
     for (const [at, file] of files.entries()) {
       const { aborted, open } = outcomes[at]!;
-      const skipped = new Set([...aborted, ...choice === "skip" ? [...open.values()].flat() : []]);
-      for await (const { header, bytes } of batchesOf(api, file)) {
+      const skipped = new Set([...aborted, ...choice === "skip" ? open.flat() : []]);
+      for await (const batch of batchesOf(api, file)) {
+        if (batch === "damaged") continue;
+        const { header, bytes } = batch;
         const key = `${file.partition} ${header.baseOffset} ${header.crc}`;
         if (isControl(header) || skipped.has(header.baseOffset) || printed.has(key)) continue;
         if (files.some((other) => other !== file && overlaps(other, file.partition, header))) printed.add(key);
@@ -63,6 +71,10 @@ Records of aborted transactions are left out. If a file ends before the end of a
       }
     }
     out.note(`Exported ${counted(recordCount, "record")} from ${counted(files.length, "file")}`);
+    const damaged = files.find((_, at) => outcomes[at]!.isDamaged);
+    if (damaged !== undefined) {
+      throw new CommandFailed(`A file of "${damaged.topic}-${damaged.partition}" is damaged. The export has only its intact records`);
+    }
     const gap = gapIn(list);
     if (gap !== null) throw new CommandFailed(gap);
   },
@@ -71,11 +83,23 @@ Records of aborted transactions are left out. If a file ends before the end of a
 const overlaps = (file: SetAsideFile, partition: number, { baseOffset }: BatchHeader): boolean =>
   file.partition === partition && file.startOffset <= baseOffset && baseOffset < file.endOffset;
 
-/** Returns the base offsets of the aborted batches, and by producer those of the batches whose transaction has no marker in the file. */
-async function transactionsIn(api: HttpApi, file: SetAsideFile) {
+/** Returns the base offsets of the aborted batches, and those of each transaction whose marker the file lacks. */
+async function transactionsIn(api: HttpApi, file: Copies) {
   const aborted: number[] = [];
   const open = new Map<BatchHeader["producerId"], number[]>();
-  for await (const { header, bytes } of batchesOf(api, file)) {
+  const interrupted: number[][] = [];
+  let isDamaged = false;
+  let recordCount = 0;
+  for await (const batch of batchesOf(api, file)) {
+    if (batch === "damaged") {
+      // The damaged bytes may have been a marker, so the next marker can belong to a later transaction.
+      interrupted.push(...open.values());
+      open.clear();
+      isDamaged = true;
+      continue;
+    }
+    const { header, bytes } = batch;
+    if (!isControl(header)) recordCount += header.recordCount;
     if (!isTransactional(header)) continue;
     const offsets = open.get(header.producerId) ?? [];
     if (!isControl(header)) {
@@ -86,17 +110,29 @@ async function transactionsIn(api: HttpApi, file: SetAsideFile) {
     if (readEndTransactionMarker(bytes, 0)?.type === "abort") { for (const offset of offsets) aborted.push(offset); }
     open.delete(header.producerId);
   }
-  return { aborted, open };
+  return { aborted, open: [...interrupted, ...open.values()], isDamaged: isDamaged || recordCount < file.recordCount };
 }
 
-async function* batchesOf(api: HttpApi, { topic, id, node }: SetAsideFile): AsyncIterable<{ header: BatchHeader; bytes: Uint8Array }> {
+async function* batchesOf(api: HttpApi, file: Copies): AsyncIterable<{ header: BatchHeader; bytes: Uint8Array } | "damaged"> {
   for (let position = 0;;) {
-    const page = await api.json<Responses.SetAsideBatches>(`/v1/set-aside/${topic}/${id}?node=${node}&position=${position}`, "batches");
-    if (page.batches === "") return;
+    const page = await pageAt(api, file, position);
+    if (page.isDamaged) yield "damaged";
+    else if (page.batches === "") return;
     const all = Uint8Array.fromBase64(page.batches);
     const batches: Uint8Array[] = [];
     forEachBatch(all, (at, size) => batches.push(all.subarray(at, at + size)));
     for (const bytes of batches) yield { header: readBatchHeader(bytes), bytes };
     position = page.nextPosition;
   }
+}
+
+/** Reads from the first copy that is intact at this position. Without one, returns the damaged page that skips the fewest bytes. */
+async function pageAt(api: HttpApi, { topic, id, nodes }: Copies, position: number): Promise<Responses.SetAsideBatches> {
+  const pages = [];
+  for (const node of nodes) {
+    const page = await api.json<Responses.SetAsideBatches>(`/v1/set-aside/${topic}/${id}?node=${node}&position=${position}`, "batches");
+    if (page.batches !== "") return page;
+    pages.push(page);
+  }
+  return pages.filter(({ isDamaged }) => isDamaged).sort((a, b) => a.nextPosition - b.nextPosition)[0] ?? pages[0]!;
 }

@@ -14,7 +14,9 @@ import {
   hasValidCrc,
   isControl,
   lastOffsetOf,
+  MAGIC_V2,
   readBatchHeader,
+  readMagic,
   type TopicIdPartition,
 } from "../../protocol/mod.ts";
 import { replaceFile } from "../directory/durable_file.ts";
@@ -132,12 +134,27 @@ export class SetAsideFolder implements SetAside {
     this.#expire();
   }
 
-  async read(id: string, position: number): Promise<Uint8Array | null> {
+  read(id: string, position: number): Promise<Uint8Array | null> {
+    return this.#withFile(id, (file, range) => readBatches(file, range, position, this.#deadline()));
+  }
+
+  readOrSkip(id: string, position: number): Promise<Uint8Array | number | null> {
+    return this.#withFile(id, (file, range) =>
+      readBatches(file, range, position, this.#deadline()).catch(async (error: unknown) => {
+        if (!(error instanceof CorruptLog)) throw error;
+        const bytes = await readAt(file, position, READ_BYTES + BATCH_HEADER_BYTES, this.#deadline());
+        let at = 1;
+        while (at < Math.min(bytes.length, READ_BYTES) && !mayBeginBatch(bytes, at, range)) at++;
+        return position + at;
+      }));
+  }
+
+  async #withFile<T>(id: string, use: (file: DiskFile, range: SetAsideFile) => Promise<T>): Promise<T | null> {
     const found = this.#files.get(id);
     if (found === undefined) return null;
     const file = await this.#io.disk.open(`${this.#folder}/${nameOf(found.file)}`, { mode: "read" }, this.#deadline());
     try {
-      return await readBatches(file, position, this.#deadline());
+      return await use(file, found.file);
     } finally {
       await file.close(this.#deadline());
     }
@@ -271,19 +288,28 @@ function unlessMissing(error: unknown): undefined {
   if (!(error instanceof IoFailed && error.code === "ENOENT")) throw error;
 }
 
+/** Reads `length` bytes, or fewer at the end of the file. */
+async function readAt(file: DiskFile, position: number, length: number, deadline: Deadline): Promise<Uint8Array> {
+  const bytes = new Uint8Array(Math.min(length, Math.max(0, await file.size(deadline) - position)));
+  for (let at = 0, count = 1; at < bytes.length && count > 0; at += count) {
+    count = await file.read(bytes.subarray(at), position + at, deadline);
+  }
+  return bytes;
+}
+
+/** Returns whether the bytes look like the header of a batch of this file. Does not check the checksum. */
+function mayBeginBatch(bytes: Uint8Array, at: number, { startOffset, endOffset }: SetAsideFile): boolean {
+  if (at + BATCH_HEADER_BYTES > bytes.length || readMagic(bytes, at) !== MAGIC_V2) return false;
+  const offset = new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(at);
+  return startOffset <= offset && offset < endOffset;
+}
+
 /** Reads whole batches from `position` on, and at least one unless the file ends there. @throws {CorruptLog} */
-async function readBatches(file: DiskFile, position: number, deadline: Deadline): Promise<Uint8Array> {
+async function readBatches(file: DiskFile, range: SetAsideFile, position: number, deadline: Deadline): Promise<Uint8Array> {
   const bytesLeft = Math.max(0, await file.size(deadline) - position);
-  const read = async (length: number): Promise<Uint8Array> => {
-    const bytes = new Uint8Array(Math.min(length, bytesLeft));
-    for (let at = 0, count = 1; at < bytes.length && count > 0; at += count) {
-      count = await file.read(bytes.subarray(at), position + at, deadline);
-    }
-    return bytes;
-  };
-  let bytes = await read(READ_BYTES);
-  const firstBytes = bytes.length < BATCH_HEADER_BYTES ? 0 : batchSize(bytes);
-  if (firstBytes > bytes.length && firstBytes <= bytesLeft) bytes = await read(firstBytes);
+  let bytes = await readAt(file, position, READ_BYTES, deadline);
+  const firstBytes = mayBeginBatch(bytes, 0, range) ? batchSize(bytes) : 0;
+  if (firstBytes > bytes.length && firstBytes <= bytesLeft) bytes = await readAt(file, position, firstBytes, deadline);
   let end = 0;
   forEachBatch(bytes, (at, size) => void (at === end && hasValidCrc(bytes, at) && (end += size)));
   if (end > 0 || bytesLeft === 0) return bytes.subarray(0, end);

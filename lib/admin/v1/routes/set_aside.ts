@@ -7,6 +7,7 @@ import { onCluster, onTopic } from "../access.ts";
 import { missingNodes, NodeQuery } from "../every_node.ts";
 import type { Api } from "../operation.ts";
 import { brokerParam, count, field, flag, integerParam, offset, OFFSET_MAX, partitionIndex, text, topicName } from "../params.ts";
+import { withReadMemory } from "../records/read_memory.ts";
 import { Refused } from "../status.ts";
 import { brokerWithId } from "../topic_schemas.ts";
 
@@ -41,8 +42,9 @@ export const SetAsideList = z.object({
 }).openapi("SetAsideList");
 
 export const SetAsideBatches = z.object({
-  batches: text("Whole record batches in Kafka's format, as base64. Empty at the end of the file", "AAAAAAAAAGQ="),
+  batches: text("Whole record batches in Kafka's format, as base64. Empty at the end of the file, and if `isDamaged`", "AAAAAAAAAGQ="),
   nextPosition: count("The `position` of the next request", 4096),
+  isDamaged: flag("Whether the bytes before `nextPosition` are no intact batch", false),
 }).openapi("SetAsideBatches");
 
 const Deletion = z.strictObject({
@@ -57,10 +59,13 @@ const localFiles = new NodeQuery("set-aside", ({ services }, topic: string | nul
   return { files: files.slice(0, FILES_MAX), isComplete: files.length <= FILES_MAX, witnesses: oldCopyWitnesses(services) };
 });
 
-const localBatches = new NodeQuery("set-aside-batches", async ({ services }, asked: { topic: string; id: string; position: number }) => {
+const localBatches = new NodeQuery("set-aside-batches", ({ services }, asked: { topic: string; id: string; position: number }, call) => {
   const isKnown = reportedFiles(services).some(({ id, topic }) => id === asked.id && topic === asked.topic);
-  const bytes = isKnown ? await services.storage.setAside.read(asked.id, asked.position) : null;
-  return bytes && { batches: bytes.toBase64(), nextPosition: asked.position + bytes.length };
+  return !isKnown ? null : withReadMemory(services, call, 0, async () => {
+    const part = await services.storage.setAside.readOrSkip(asked.id, asked.position);
+    if (typeof part === "number") return { batches: "", nextPosition: part, isDamaged: true };
+    return part && { batches: part.toBase64(), nextPosition: asked.position + part.length, isDamaged: false };
+  });
 });
 
 const localDeletion = new NodeQuery("set-aside-deletion", async ({ services: { storage } }, asked: z.output<typeof Deletion>) => {

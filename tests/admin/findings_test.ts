@@ -223,6 +223,13 @@ test("findingsOf() suggests no rescue while the cluster is being restored", () =
   expect(fixesFor(RESTORING)).not.toContain("cluster rescue");
 });
 
+test("findingsOf() does not advise writing back the records of an internal topic", () => {
+  const fixesFor = (partition: string) =>
+    JSON.stringify(findingsOf(second({ setAside: { count: 1, examples: [{ partition, cause: "" }] } })));
+  expect(fixesFor("a:0")).toContain("set-aside export a");
+  expect(fixesFor("__consumer_offsets:0")).not.toContain("set-aside export");
+});
+
 test("findingsOf() keeps ids with special characters out of commands", () => {
   const commandFor = (id: string) => findingsOf(second(long(id)))[0]!.fixes.at(-1)!.command;
   expect(["billing-1", "a; rm x", "--yes"].map(commandFor)).toEqual(

@@ -1,5 +1,6 @@
 /** The facts and findings about records that were set aside, and about old copies of disks (decision 95). */
 import type { Services } from "../../broker/mod.ts";
+import { isInternalTopic } from "../../state/mod.ts";
 import { type BrokerFacts, sampleOf } from "./facts.ts";
 import { type Finding, fix, nodesText, sampleText } from "./finding.ts";
 
@@ -15,13 +16,19 @@ export function oldCopyWitnesses({ storage, controller, nodeId }: Services): rea
 }
 
 export function setAsideFacts(services: Services): Facts {
-  const ranges = reportedFiles(services).map(({ topic, partition, startOffset, endOffset }) => (
+  // The advice names the first topic, so the topics of users come first.
+  const files = reportedFiles(services).sort((a, b) => Number(isInternalTopic(a.topic)) - Number(isInternalTopic(b.topic)));
+  const ranges = files.map(({ topic, partition, startOffset, endOffset }) => (
     { partition: `${topic}:${partition}`, cause: `offsets ${startOffset} to ${endOffset - 1}` }
   ));
   return { setAside: sampleOf(ranges), oldCopyWitnesses: oldCopyWitnesses(services) };
 }
 
 const LIST = fix("List the records that the nodes have set aside", "barnabas set-aside list");
+const CHECK_CLIENTS = fix(
+  "Records of internal topics cannot be written back. Groups may read records again, and transactional producers may need a restart. Check the groups",
+  "barnabas group list",
+);
 
 export function* setAsideFindings(
   { brokers }: { readonly brokers: readonly (Partial<Facts> & { readonly id: number })[] },
@@ -44,7 +51,7 @@ export function* setAsideFindings(
   for (const { id, setAside } of brokers) {
     if (setAside === undefined || setAside.count === 0) continue;
     const ranges = { ...setAside, examples: setAside.examples.map(({ partition, cause }) => `${partition} ${cause}`) };
-    const [topic] = setAside.examples[0]!.partition.split(":");
+    const topic = setAside.examples[0]!.partition.split(":")[0]!;
     yield {
       id: "records-set-aside",
       severity: "error",
@@ -53,7 +60,7 @@ export function* setAsideFindings(
       impact: "Consumers cannot read these records, although they may have been acknowledged. The files stay until you delete them",
       fixes: [
         LIST,
-        fix(
+        isInternalTopic(topic) ? CHECK_CLIENTS : fix(
           'Save the records of each topic in a file. "barnabas produce --format json" can write them back',
           `barnabas set-aside export ${topic}`,
         ),

@@ -23,7 +23,7 @@ survived, stop all, and choose the one with the largest offsets in --dry-run.
 The node becomes a working cluster. Records and metadata changes that it has not copied are lost, even
 acknowledged ones. Start it with the same settings as before, and the other nodes with empty data directories.
 They copy its data, and then count as replicas and voters again. A node that returns with its old directory
-removes the records that the rescued node lacks.
+sets aside the records that the rescued node lacks: see "barnabas set-aside --help".
 
 The rescued node becomes the only voter, so its process.roles must contain "controller". In a cluster that has
 grown, start the empty nodes with --join and their --node-id. Keep the directories of all nodes that still have

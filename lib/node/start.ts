@@ -631,9 +631,11 @@ async function register(
   };
   // Watch the disk before registering: from then on, producers may have to wait for this node.
   if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
-  if (links !== null) await attempt.unlessInterrupted(links.roster.register(attempt.deadline));
+  if (links !== null) await attempt.untilAnswered((deadline) => links.roster.register(deadline));
   if (seat?.cluster.isBroker !== false) {
-    storage.brokerEpoch = await attempt.unlessInterrupted(membership.register(registration, attempt.deadline));
+    storage.brokerEpoch = links === null
+      ? await attempt.unlessInterrupted(membership.register(registration, attempt.deadline))
+      : await attempt.untilAnswered((deadline) => membership.register(registration, deadline));
   }
   storage.beginBackgroundWork(); // Clients can write from now on, and the wait for other brokers in the next step may be long.
   if (isReplacement) logCopying(io.clock, controller, nodeId);

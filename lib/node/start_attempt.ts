@@ -1,5 +1,6 @@
 /** The state of one attempt to start a node: its time limit, its interruption, and the steps that undo it after a failure. */
-import type { Deadline, Io } from "../io/mod.ts";
+import { NotController } from "../controller/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io } from "../io/mod.ts";
 import { DataDirectoryRefused } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 
@@ -65,6 +66,22 @@ export class StartAttempt {
       this.#interruption.promise.then(reject);
       work.then(resolve, reject);
     });
+  }
+
+  /** Repeats a step until a controller has answered it. The other nodes may be down for any time. */
+  async untilAnswered<T>(step: (deadline: Deadline) => Promise<T>): Promise<T> {
+    while (true) {
+      try {
+        return await this.unlessInterrupted(step(this.#deadline));
+      } catch (error) {
+        const isUnanswered = error instanceof NotController || error instanceof DeadlineExceeded && !error.isOnDisk;
+        // A step fails before its deadline if this node's own controller has stopped, for example after a failed sync.
+        if (!isUnanswered || this.#io.clock.mono() < this.#deadline.at) throw error;
+        log("warn", "Waiting for a controller, to register this node", { cause: String(error) });
+      } finally {
+        this.renewDeadline();
+      }
+    }
   }
 
   /** Registers a function for `undo`. */

@@ -105,7 +105,7 @@ const lastFrameOf = (node: number) => (): void => {
   const wal = join(dataOf(node), "wal");
   const frames = readdirSync(wal).filter((name) => name.endsWith(".wal")).flatMap((name) => {
     const bytes = readFileSync(join(wal, name));
-    const positions = Array.from({ length: bytes.length / FRAME_ALIGNMENT }, (_, at) => at * FRAME_ALIGNMENT);
+    const positions = Array.from({ length: Math.ceil(bytes.length / FRAME_ALIGNMENT) }, (_, at) => at * FRAME_ALIGNMENT);
     return positions.flatMap((at) => readFrameHeader(bytes, at) ?? []).map((header) => ({ ...header, name, bytes }));
   });
   const { name, bytes, position } = frames.reduce((last, next) => next.sequence > last.sequence ? next : last);

@@ -168,8 +168,8 @@ export class Nodes {
       const own = raftStateOf(supervised.running);
       return own !== null && (own === copiedRaft || this.#members.every((node) => raftStateOf(node.supervised.running) === own));
     };
-    const mustWait = (): boolean =>
-      disk.freeBytes === 0 || this.#level < VERSION_LEVELS.faultModel || copy !== null && !this.#isBeyondPromise && !keepsMetadata();
+    const isCovered = (): boolean => this.#level < VERSION_LEVELS.faultModel ? this.#isWhole : copy === null || keepsMetadata();
+    const mustWait = (): boolean => disk.freeBytes === 0 || !this.#isBeyondPromise && !isCovered();
     const inject = (): void => {
       if (this.#world.now > horizonMs) return;
       if (fault.kind !== "newDisk" && mustWait()) return void this.#world.after(RETRY_MS, "fault.waits", null, inject);
@@ -184,6 +184,13 @@ export class Nodes {
     };
     if (fault.kind === "oldCopy") this.#world.after(fault.ageMs, "fault.waits", null, inject);
     else inject();
+  }
+
+  /** Whether all nodes run, are in sync and have the same Raft log. Below version level 6, only such a cluster survives a forgetful disk. */
+  get #isWhole(): boolean {
+    const isInSync = ({ controller }: RunningNode) =>
+      controller.image.topics.values().every(({ partitions }) => partitions.every(({ isr, replicas }) => isr.length === replicas.length));
+    return this.areServing && new Set(this.running.map(raftStateOf)).size === 1 && this.running.every(isInSync);
   }
 
   /** Returns whether the other voters are a majority. Within the promise of the fault model, they are all nodes, and only one disk fails. */

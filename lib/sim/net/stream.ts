@@ -87,7 +87,8 @@ export class Stream implements Transfer {
     if (taken < bytes.length) this.#block(taken < room);
     if (this.#isTruncated) return taken;
     for (let at = 0; at < taken;) {
-      const piece = bytes.slice(at, at + Math.min(taken - at, this.link.pieceBytesMax));
+      // `slice` would not copy a `Buffer`, and the delivery overwrites the piece.
+      const piece = new Uint8Array(bytes.subarray(at, at + Math.min(taken - at, this.link.pieceBytesMax)));
       at += piece.length;
       this.#lastArrival = Math.max(this.#lastArrival, this.link.arrivalAt(piece.length, this.#draws));
       this.#queue.push({ bytes: piece, arrivesAt: this.#lastArrival });

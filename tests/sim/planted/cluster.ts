@@ -236,6 +236,7 @@ export const PLANTED: readonly PlantedBug[] = [
     file: "lib/node/repair.ts",
     line: "const fork = own && findFork(own, other);",
     wrong: "const fork = own && null;",
+    script: "tests/sim/scripts/operator/old_copy_forks_the_metadata.json",
   },
   {
     name: "a crashed replica stops being eligible",

@@ -38,6 +38,8 @@ const RETRY_MS = 20;
 export class Nodes {
   /** Ids of the records whose last copy was on a bad disk. */
   readonly destroyedByFaults = new Set<string>();
+  /** True after an old copy, or after damage below version level 6. The fault model then allows `doctor` to report a possible loss. */
+  mayReportOldCopy = false;
   /** Whether several disks may fail, and old copies return at any moment. */
   readonly #isBeyondPromise: boolean;
   readonly #world: World;
@@ -177,6 +179,7 @@ export class Nodes {
       this.#lost = { disk, recordIds: new Set(recordIds.filter((recordId) => disk.isDurable(recordId))) };
       supervised.apply({ ...fault, kind: "powerLoss" });
       this.#voters.delete(fault.node);
+      this.mayReportOldCopy ||= copy !== null || fault.kind !== "newDisk" && this.#level < VERSION_LEVELS.faultModel;
       this.#changeDisk(fault, copy);
       for (const recordId of this.#lost.recordIds) {
         if (!this.#nodes.some(({ disk }) => disk.isDurable(recordId))) this.destroyedByFaults.add(recordId);

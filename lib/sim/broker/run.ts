@@ -281,7 +281,7 @@ export class BrokerRun {
       );
       return this.#until("Reading the set-aside records", FINAL_READ_MS_MAX, () => check.isDone);
     }
-    const [finding] = this.#plan.faults.some(({ kind }) => kind === "oldCopy") ? [] : lossFindings(running);
+    const [finding] = this.#nodes.mayReportOldCopy ? [] : lossFindings(running);
     if (finding !== undefined) this.#world.fail(`false-alarm: ${finding.problem}`);
   }
 

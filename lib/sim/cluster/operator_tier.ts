@@ -15,6 +15,8 @@ import { OTHER_FAULTS } from "./unclean_tier.ts";
 
 const REPLICAS = 3;
 const FIRST_AT_MS = 1_500;
+/** Without compression, the run can find out which records a bad disk has had. */
+const WORKLOAD_KNOBS = { replicas: REPLICAS, minInSync: 2, transactionalProducers: 0, retentionBytes: 0, compression: 0, httpShare: 1 };
 
 function drawBadDisk(draws: Draws): ReplacementFault {
   const at = Math.round(draws.between(FIRST_AT_MS, 0.6 * UNCLEAN_MS));
@@ -57,7 +59,7 @@ export const operatorTier: Tier = {
       },
       workloads: [{
         ...workload,
-        knobs: { ...workload.knobs, replicas: REPLICAS, minInSync: 2, transactionalProducers: 0, retentionBytes: 0, httpShare: 1 },
+        knobs: { ...workload.knobs, ...WORKLOAD_KNOBS },
       }],
       faults: faults.sort((a, b) => a.at - b.at),
     };

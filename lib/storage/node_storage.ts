@@ -171,6 +171,11 @@ export class NodeStorage implements Storage {
     return this.#wal!.position.sequence;
   }
 
+  /** Call this when the node has applied the metadata up to `index`, and before it acts on it. See `StoredRaft.storeApplied`. */
+  metadataApplied(index: number): void {
+    this.raft.storeApplied(index, this.#wal!);
+  }
+
   get backpressure(): Backpressure {
     const wal = this.#wal!;
     return {
@@ -462,10 +467,7 @@ export class NodeStorage implements Storage {
       pool: new BufferPool({ idleBytesMax: settings.idleBufferBytes }, io),
       indexes: new IndexCache(settings.indexCacheBytes),
       admit: (byteLength, internal, isTieredCopy) => this.#admit(byteLength, internal, isTieredCopy),
-      commit: (log, baseOffset, end, bytes) => {
-        this.raft.storeApplied(this.#wal!);
-        this.#wal!.append(log, baseOffset, end, bytes);
-      },
+      commit: (log, baseOffset, end, bytes) => this.#wal!.append(log, baseOffset, end, bytes),
       record: (write, becameDurable) => this.#record(write, becameDurable),
       unwritten: (log, byteLength, isInNetworkBuffer) => this.#writeback.unwritten(log, byteLength, isInNetworkBuffer),
       written: (byteLength, isInNetworkBuffer) => this.#writeback.written(byteLength, isInNetworkBuffer),

@@ -12,15 +12,15 @@ export class SetAsideKeeper {
   readonly #io: Io;
   readonly #setAside: NodeStorage["setAside"];
   readonly #nodeId: NodeId;
-  readonly #raft: NodeStorage["raft"];
+  readonly #storage: NodeStorage;
   #controller: NodeController | null = null;
   #isReporting = false;
 
-  constructor(io: Io, { setAside, raft, identity }: NodeStorage) {
+  constructor(io: Io, storage: NodeStorage) {
     this.#io = io;
-    this.#setAside = setAside;
-    this.#raft = raft;
-    this.#nodeId = nodeId(identity.nodeId);
+    this.#setAside = storage.setAside;
+    this.#storage = storage;
+    this.#nodeId = nodeId(storage.identity.nodeId);
   }
 
   /** Call this when the metadata is usable, and before the partitions are opened. */
@@ -38,7 +38,7 @@ export class SetAsideKeeper {
 
   #applied(mayHaveDeletions: boolean): void {
     const { oldCopyWitnesses, deletedTopics, index } = this.#controller!.image;
-    this.#raft.appliedIndex = index;
+    this.#storage.metadataApplied(index);
     this.#setAside.setSuspectedByCluster(oldCopyWitnesses.size > 0);
     if (mayHaveDeletions) {
       this.#setAside.delete(({ topicId }) => deletedTopics.has(topicId))

@@ -31,7 +31,7 @@ type WalRecorder = (write: (group: GroupCommit) => void, becameDurable: () => vo
  */
 export class StoredRaft implements RaftStore {
   /** Index of the last entry that the node has applied. Stays 0 on a single node. See `storeApplied`. */
-  appliedIndex = 0;
+  #appliedIndex = 0;
   readonly #io: Io;
   readonly #directory: string;
   #record: WalRecorder | null = null;
@@ -68,7 +68,7 @@ export class StoredRaft implements RaftStore {
 
   async persist(given: HardState | null, entries: readonly Entry[], deadline: Deadline): Promise<void> {
     if (given === null && entries.length === 0) return;
-    const hardState = given !== null && given.commit < this.appliedIndex ? { ...given, commit: this.appliedIndex } : given;
+    const hardState = given !== null && given.commit < this.#appliedIndex ? { ...given, commit: this.#appliedIndex } : given;
     const { snapshotIndex: index, snapshotTerm: term } = this.#given;
     // After a snapshot that conflicts with the log, first write a placeholder for the snapshot's last entry. During WAL replay, the
     // placeholder deletes all earlier written entries from its index on.
@@ -95,15 +95,16 @@ export class StoredRaft implements RaftStore {
   }
 
   /**
-   * Adds the commit index to the next group commit, unless it is stored. Call this before each append. After a crash, the node then knows
-   * that the metadata under which it has written records was committed (decision 95). Raft itself stores the index only with later entries.
+   * Adds the commit index to the next group commit, unless it is stored. After a crash, the node then knows that the metadata under which
+   * it has written or acknowledged records was committed (decision 95). Raft itself stores the index only with later entries.
    */
-  storeApplied(wal: Pick<Wal, "recordUrgent">): void {
+  storeApplied(index: number, wal: Pick<Wal, "recordUrgent">): void {
+    this.#appliedIndex = index;
     const before = this.#given.hardState;
-    if (before === null || before.commit >= this.appliedIndex) return;
-    const hardState = { ...before, commit: this.appliedIndex };
+    if (before === null || before.commit >= index) return;
+    const hardState = { ...before, commit: index };
     this.#take(this.#given, hardState, []);
-    // A failure of the WAL also fails the append.
+    // A failure of the WAL stops the node.
     wal.recordUrgent(({ entries }) => entries.hardState(hardState), (error) => error === null && this.#take(this.#durable, hardState, []));
   }
 

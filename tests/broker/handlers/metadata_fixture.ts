@@ -55,7 +55,8 @@ export async function startBroker(settings: Record<string, unknown> = {}, nodeSe
         },
         clientId: "test",
         apiVersion: version,
-        deadline: soon(),
+        // As long as a test may take, because the largest requests need seconds of processor time.
+        deadline: io.deadlines.in("test", 60_000),
         bufferRef: unpooled,
         services,
       } as unknown as RequestContext;

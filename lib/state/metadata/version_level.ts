@@ -23,6 +23,8 @@ export const VERSION_LEVELS = {
   userGroups: 5,
   /** The fault model: doubtful replicas in the metadata, and elections that compare logs. */
   faultModel: 6,
+  /** The lineage of the bucket: the metadata announces each manifest. */
+  lineage: 7,
 } as const;
 
 /** What each level permits, starting with level 1. Never change the row of a released level: add a level instead. */
@@ -33,6 +35,7 @@ const LEVELS = [
   { lastRecordId: 26, peerVersion: 8 },
   { lastRecordId: 27, peerVersion: 9 },
   { lastRecordId: 29, peerVersion: 10 },
+  { lastRecordId: 29, peerVersion: 11 },
 ] as const;
 
 /** The highest level that this version supports. */

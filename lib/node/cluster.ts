@@ -105,7 +105,7 @@ export class ClusterLinks {
     this.roundTrips = network.context.roundTrips;
     this.raft = new RaftPeers(network);
     this.stalls = watchStalls(storage, this.raft, toNumberOrInfinity(settings.walSyncStallMs));
-    this.wait = new StartWait(this.raft, controller);
+    this.wait = new StartWait(this.raft, controller, settings.bucketUrl !== "");
     this.commands = new RemoteCommands(network);
     const lagMs = toNumberOrInfinity(settings.replicaLagTimeMaxMs);
     const rates = copyRates(io.clock, seat.nodeId, () => this.#controller!.image, { ...settings });

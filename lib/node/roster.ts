@@ -86,7 +86,7 @@ export class Roster {
     this.#stored = JSON.stringify(options.seat.list?.nodes ?? null);
   }
 
-  /** Whether this node may take part in the first election of a new cluster. False once it knows that its cluster exists. */
+  /** Whether this node may take part in the first election of a new cluster. False while it knows of a node with data. */
   get mayFound(): boolean {
     return this.nodes.announcement.originId === ZERO_UUID;
   }
@@ -252,6 +252,9 @@ export class Roster {
         const response = await requestJoin(io, security, contact, request, io.deadlines.in("look up nodes", LOOKUP_MS));
         if (this.#phase !== "catching up") return;
         if (response.problem === null) {
+          // Such a list adds nothing to the settings. It would keep an empty node from founding a cluster after the last disk is lost.
+          const hasOnlyFounders = response.nodes.every(({ id, hasMoved }) => seat.founders.includes(nodeId(id)) && !hasMoved);
+          if (this.nodes.list === null && hasOnlyFounders) continue;
           this.nodes.replace(listIn(response));
           this.nodes.heard(nodeId(response.responderId), response);
         } else if (response.isFinal && !seat.cluster.isFounder && !this.hasController) {

@@ -10,18 +10,23 @@ const WAITING_MS = 3_000;
 /** Interval between two log lines about missing nodes. */
 const REPEAT_MS = 300_000;
 
+const RESTORE_ADVICE = ". The bucket may lack the latest changes, so it is not restored while a node has data. To restore it anyway, " +
+  'stop all nodes, move their data directories aside, and start them with "--restore"';
+
 const log = logOf("controller");
 
 export class StartWait {
   readonly #context: PeerContext;
   readonly #raft: RaftPeers;
   readonly #controller: () => NodeController | null;
+  readonly #hasBucket: boolean;
   /** Number of brokers for which `forBrokers` waits, or 0. */
   #brokersNeeded = 0;
   #timer: Timer | null = null;
 
   /** Begins the wait for the metadata. @param controller returns null until the controller is created. */
-  constructor(raft: RaftPeers, controller: () => NodeController | null) {
+  constructor(raft: RaftPeers, controller: () => NodeController | null, hasBucket: boolean) {
+    this.#hasBucket = hasBucket;
     this.#context = raft.network.context;
     this.#raft = raft;
     this.#controller = controller;
@@ -85,7 +90,8 @@ export class StartWait {
     const empty = this.#emptyNodesThatBlock().join(", ");
     if (empty !== "") {
       return `Waiting for nodes with data: nodes that started with an empty or outdated data directory (${empty}) cannot vote. ` +
-        `Start a majority of the ${count} nodes with their own data directory. If it is lost, see "barnabas cluster rescue --help"`;
+        `Start a majority of the ${count} nodes with their own data directory. If it is lost, see "barnabas cluster rescue --help"` +
+        (this.#hasBucket ? RESTORE_ADVICE : "");
     }
     return this.#raft.hasMajority()
       ? "The nodes are electing a leader"

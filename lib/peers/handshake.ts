@@ -165,7 +165,7 @@ export class Identity {
   /** Remembers the cluster, the version and the round-trip limit of the other node. Call this after each successful handshake. */
   accepted(other: Introduction): void {
     const { nodeId, clusterId, roundTripMaxMs } = other;
-    this.cluster?.nodes.adoptOrigin(other);
+    this.cluster?.nodes.adoptOrigin(nodeId, other);
     this.#introductions.set(nodeId, other);
     this.#firstClusterId ??= clusterId;
     this.#roundTrips.announced(nodeId, roundTripMaxMs);

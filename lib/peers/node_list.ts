@@ -46,6 +46,8 @@ export class NodeList {
   #list: ClusterList | null;
   /** A node without a list adopts the first origin that it sees, so that it never connects two clusters. */
   #originId: Uuid;
+  /** The other nodes that had a list in their latest handshake. An adopted origin is forgotten when all have returned without one. */
+  readonly #witnesses = new Set<NodeId>();
   #hasMoved = false;
   /** Called when `nodes` may have changed. */
   onChange: () => void = () => {};
@@ -95,8 +97,12 @@ export class NodeList {
   }
 
   /** Call this after each successful handshake. */
-  adoptOrigin({ originId }: Announcement): void {
-    if (this.#originId === ZERO_UUID) this.#originId = originId;
+  adoptOrigin(id: NodeId, { originId, listIndex }: Announcement): void {
+    if (this.#list !== null) return;
+    if (listIndex > 0) this.#witnesses.add(id);
+    else this.#witnesses.delete(id);
+    if (this.#witnesses.size === 0) this.#originId = ZERO_UUID;
+    else if (this.#originId === ZERO_UUID) this.#originId = originId;
   }
 
   /** Takes the address of another node from its announcement. The node may be missing in the list, if its own list is newer. */

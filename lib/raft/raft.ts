@@ -314,7 +314,8 @@ export class Raft {
     // A granted vote contains the candidate's term. A rejection contains this node's term, so that a candidate with an older term can
     // update its own.
     const term = granted ? message.term : this.#state.term;
-    const log = this.#log.lastIndex === 0 ? { isEmpty: true } : this.#state.learnerId === 0 ? {} : { isCopying: true };
+    const isEmpty = this.#log.lastIndex === 0 && this.#state.mayFound();
+    const log = isEmpty ? { isEmpty } : this.#state.learnerId === 0 ? {} : { isCopying: true };
     const flags = this.#leader !== null && this.#hasLeaderContact(now) ? { ...log, hasLeader: true } : log;
     this.#state.sendOnceTermDurable({ kind: "preVoteReply", from: this.#id, to: message.from, term, granted, ...flags });
   }

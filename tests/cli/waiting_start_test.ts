@@ -68,7 +68,7 @@ test("a node that has waited for longer than the time limit of a start still clo
 });
 
 /** Returns three machines, and a function that starts a node on one of them. */
-function threeMachines() {
+function threeMachines(settings: Readonly<Record<string, string>> = {}) {
   const events: string[] = [];
   configureLog({ level: "warn", format: "json", write: (line) => events.push((JSON.parse(line) as { event: string }).event) });
   const world = new World(1);
@@ -79,7 +79,7 @@ function threeMachines() {
   const start = (id: number, directory: string, topics: readonly BootTopic[] = []) => {
     const voters = "1@node1:9093,2@node2:9093,3@node3:9093";
     const flags = { "node.id": `${id}`, "controller.quorum.voters": voters, "admin.listener": "none", "listeners": `node${id}:9092` };
-    const config = new NodeSettings(loadSettings({ flags: new Map(Object.entries(flags)) }).given);
+    const config = new NodeSettings(loadSettings({ flags: new Map(Object.entries({ ...flags, ...settings })) }).given);
     void startNode({ io: ios[id - 1]!, config, directory, inMemory: false, topics }).then((node) => running.push(node));
   };
   const warnings = () => events.filter((event) => event.startsWith("Waiting for nodes with data"));
@@ -106,6 +106,25 @@ test("a node with data and two empty nodes all log that the empty nodes cannot v
   expect(warnings()).toEqual(
     Array(3).fill(expect.stringContaining("an empty or outdated data directory (2, 3) cannot vote. Start a majority")),
   );
+});
+
+test("after the loss of two disks, the nodes say how to restore, and do so once the third directory is empty", () => {
+  const settings: Record<string, string> = { "bucket.url": "s3://bucket/a", "bucket.lag.ms": "1000" };
+  const { world, running, start, restart, warnings } = threeMachines(settings);
+  for (const id of [1, 2, 3]) start(id, "data", [{ name: "t", partitions: 1, configs: new Map() }]);
+  world.run(20_000);
+  running.length = 0;
+  settings["bucket.restore"] = "true";
+  for (const id of [1, 2, 3]) restart(id);
+  for (const id of [1, 2, 3]) start(id, id === 3 ? "data" : "empty");
+  world.run(40_000);
+  expect(warnings()).toEqual(Array(3).fill(expect.stringContaining("move their data directories aside")));
+  expect(running).toEqual([]);
+
+  restart(3);
+  start(3, "empty");
+  world.run(80_000);
+  expect(running.map(({ controller }) => controller.image.topics.has("t"))).toEqual([true, true, true]);
 });
 
 test("a node that has copied the metadata but is not a voter yet is listed among the nodes that cannot vote", () => {

@@ -648,6 +648,27 @@ test("after the bucket was emptied, a confirmation lets the copy continue", asyn
   expect(await read(cluster, "orders")).toEqual(["1:a"]);
 });
 
+test.each([0, 1])("a record from next year at offset %d keeps no records on the disk", async (futureOffset) => {
+  const configs = {
+    "local.retention.bytes": "-2",
+    "local.retention.ms": `${HOUR_MS}`,
+    "message.timestamp.after.max.ms": `${9_000 * HOUR_MS}`,
+  };
+  await using cluster = await start(newBucket(), configs);
+  await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
+  const send = (hours: number) => producer.send({ ...ORDERS, value: "a", timestamp: Date.now() + hours * HOUR_MS });
+  for (const offset of [0, 1, 2]) await send(offset === futureOffset ? 8_760 : 0);
+  // The log is never idle for its local retention.
+  for (let halfHours = 1; halfHours <= 8; halfHours++) {
+    cluster.setClockAhead(1, halfHours * HOUR_MS / 2);
+    await send(halfHours / 2);
+    await copyAll(cluster);
+  }
+  await copyAll(cluster, () => leaderOf(cluster).localStartOffset >= 3);
+  expect(leaderOf(cluster).localStartOffset).toBeLessThan(10);
+  expect(await read(cluster, "orders")).toHaveLength(11);
+});
+
 test("a restore and an undo download no records of a tiered topic", async () => {
   const bucket = newBucket();
   await using old = await start(bucket, {}, {}, { "bucket.undo.ms": `${HOUR_MS}` });

@@ -4,6 +4,7 @@
  */
 import { toNumberOrInfinity } from "../../protocol/mod.ts";
 import type { StoredLog } from "../log/partition_log.ts";
+import type { Segment } from "../log/segments/segment.ts";
 
 /** A smaller active segment frees too little space for the cost of a new one. */
 const ROLLED_BYTES_MIN = 64 * 1024;
@@ -57,7 +58,7 @@ function uploadedSegments(log: StoredLog, nowMs: number): readonly UploadedSegme
     if (endOffset > uploadedEnd) break;
     if (segment.size === 0) continue;
     const previous = found.at(-1);
-    const ownMs = toNumberOrInfinity(segment.newestMs(segments[at + 1]));
+    const ownMs = agesFromMs(segment, segments[at + 1]);
     const isOver = ms >= 0 && nowMs - ownMs > ms || bytes >= 0 && sizeBytes > bytes;
     newestMs = Math.max(newestMs, ownMs);
     found.push({ log, endOffset, bytes: segment.size, newestMs, isDue: isOver && (previous?.isDue ?? true) });
@@ -66,12 +67,21 @@ function uploadedSegments(log: StoredLog, nowMs: number): readonly UploadedSegme
   return found;
 }
 
+/** Ignores a timestamp from the future, which would keep all later records on the disk. The bucket still keeps them by their timestamps. */
+function agesFromMs(segment: Segment, next: Segment | undefined): number {
+  const newestMs = toNumberOrInfinity(segment.newestMs(next));
+  if (newestMs <= segment.lastWriteMs) return newestMs;
+  // A restart forgets the time of the last write, but not the timestamps of the next segment.
+  return Math.min(segment.lastWriteMs, next?.hasTimestamps ? toNumberOrInfinity(next.maxTimestamp) : Infinity);
+}
+
 /** Rolls only the last remaining segment, so that a log gets no more of them while the bucket is down. */
 function shouldRoll(log: StoredLog, start: number, nowMs: number, isShort: boolean): boolean {
   const { ms, bytes, yieldsSpace } = log.settings.localRetention!;
   const active = log.segments.at(-1);
   if (active === undefined || active.size === 0 || active.base > start) return false;
-  const isOld = ms >= 0 && nowMs - toNumberOrInfinity(active.firstTimestamp) > ms;
+  // A first timestamp from the future says nothing about the age.
+  const isOld = ms >= 0 && Math.abs(nowMs - toNumberOrInfinity(active.firstTimestamp)) > ms;
   const isLarge = bytes >= 0 && active.size > bytes || isShort && yieldsSpace && active.size >= ROLLED_BYTES_MIN;
   return start === log.logEndOffset || isOld || isLarge;
 }

@@ -59,7 +59,7 @@ export class NodeBucket implements Bucket, Context {
   constructor(services: Services, objects: ObjectStore, limits: Partial<BucketLimits>) {
     const packBytes = Math.min(LIMITS.packBytes, Math.floor(services.memory.shareOf("bucket") / (PACKS_IN_MEMORY + 1)));
     this.services = services;
-    this.store = new Store(services.io, objects);
+    this.store = new Store(services.io, objects, services.nodeId);
     const chunkSizes = { smallChunkBytes: Math.floor(packBytes / 16), tieredChunkBytes: Math.floor((limits.packBytes ?? packBytes) / 4) };
     this.limits = { ...LIMITS, packBytes, ...chunkSizes, cacheBytes: services.memory.shareOf("history"), ...limits };
     this.remoteLogs = new RemoteReader(this);

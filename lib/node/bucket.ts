@@ -5,7 +5,15 @@ import type { BrokerSettings } from "../config/mod.ts";
 import type { NodeController } from "../controller/mod.ts";
 import { DeadlineExceeded, type Io, IoFailed } from "../io/mod.ts";
 import { hasTieredPartitions, isProtectedTopic, type MetadataImage, type TopicImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
+import { logOf } from "../telemetry/mod.ts";
 import { SettingsRefused, type StartAttempt } from "./start_attempt.ts";
+
+/** Time for which a start repeats its check after temporary failures of the store, and the pause in between. */
+const CHECK_MS = 30_000;
+const RETRY_MS = 1_500;
+const TEMPORARY_CODES = ["EAGAIN", "ECONNRESET", "ECONNREFUSED", "EIO"];
+
+const log = logOf("node");
 
 interface Start {
   readonly io: Io;
@@ -32,7 +40,7 @@ export function mayBeginTiering({ bucketUrl }: BrokerSettings, image: MetadataIm
 export async function checkBucket(attempt: StartAttempt, bucket: NodeBucket | null, controller: NodeController, server: KafkaServer) {
   if (bucket !== null) {
     attempt.onFailure(() => bucket.close());
-    await attempt.unlessInterrupted(bucket.check()).catch(refuse);
+    await checkPatiently(attempt, bucket).catch(refuse);
     attempt.renewDeadline();
   }
   const restored = controller.image.bucket;
@@ -49,6 +57,22 @@ export async function checkBucket(attempt: StartAttempt, bucket: NodeBucket | nu
   server.startRefusal = "the cluster is being restored from its bucket";
 }
 
+async function checkPatiently(attempt: StartAttempt, bucket: NodeBucket): Promise<void> {
+  const { clock, timers } = bucket.services.io;
+  for (const endsAt = clock.mono() + CHECK_MS;;) {
+    try {
+      return await attempt.unlessInterrupted(bucket.check());
+    } catch (error) {
+      const isTemporary = isTimeout(error) || error instanceof IoFailed && TEMPORARY_CODES.includes(error.code);
+      if (!isTemporary || clock.mono() >= endsAt) throw error;
+      log("warn", "Cannot check the bucket. Trying again", { cause: error.message });
+    }
+    await attempt.unlessInterrupted(new Promise<void>((resolve) => timers.after(RETRY_MS, resolve)));
+  }
+}
+
+const isTimeout = (error: unknown): error is DeadlineExceeded => error instanceof DeadlineExceeded && error.op === "bucket.request";
+
 /** Begins to copy the cluster, or waits until it is restored. Call this when the broker has registered. @throws {SettingsRefused} */
 export async function startBucket(attempt: StartAttempt, bucket: NodeBucket | null, server: KafkaServer): Promise<void> {
   if (bucket === null) return;
@@ -60,6 +84,6 @@ export async function startBucket(attempt: StartAttempt, bucket: NodeBucket | nu
 function refuse(error: unknown): never {
   const isOfBucket = error instanceof IoFailed || error instanceof Error && error.name === "BucketUnusable";
   if (isOfBucket) throw new SettingsRefused(error.message, { cause: error });
-  if (!(error instanceof DeadlineExceeded) || error.op !== "bucket.request") throw error;
+  if (!isTimeout(error)) throw error;
   throw new SettingsRefused(`The bucket does not respond: ${error.message}. Check its address and the network`, { cause: error });
 }

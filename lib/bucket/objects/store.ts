@@ -10,7 +10,6 @@ const SPEED_MIN = 256;
 const MANIFEST_BYTES = 32 * 1024 * 1024;
 const PACK_SHARE_MIN = 1 / 16;
 const DELETES_MAX = 1_000;
-const PROBE = "probe";
 
 /** @throws {BucketUnusable} if the number is too large. Only an object from another program can cause that. */
 function digits(number: number): string {
@@ -35,8 +34,11 @@ export class Store {
   /** The part of the full size that new packs should have. On a slow link, full packs would exceed their time limit again and again. */
   packShare = 1;
   readonly #objects: ObjectStore;
+  readonly #probeKey: string;
 
-  constructor(readonly io: Io, objects: ObjectStore) {
+  /** @param nodeId gives each node its own probe, because some stores allow only one write a second for each key. */
+  constructor(readonly io: Io, objects: ObjectStore, nodeId = 0) {
+    this.#probeKey = `probe-${nodeId}`;
     this.#objects = objects;
   }
 
@@ -94,13 +96,14 @@ export class Store {
     }
   }
 
-  /** Tries each kind of change. Several nodes may do so at once. @throws {BucketUnusable} if the store ignores conditions. */
+  /** Tries each kind of request. Only the first probe of a node writes twice. @throws {BucketUnusable} if the store ignores conditions. */
   async probe(): Promise<void> {
     const bytes = new TextEncoder().encode("Barnabas uses this object to check its permissions.\n");
-    await this.#counted(this.#objects.put(PROBE, bytes, this.#deadline(0)));
-    await this.#counted(this.#objects.get(PROBE, this.#deadline(0)));
-    await this.delete([`${PROBE}.deleted`]);
-    if (!await this.#counted(this.#objects.create(PROBE, bytes, this.#deadline(0)))) return;
+    const create = () => this.#counted(this.#objects.create(this.#probeKey, bytes, this.#deadline(0)));
+    const isNew = await create();
+    await this.#counted(this.#objects.get(this.#probeKey, this.#deadline(0)));
+    await this.delete([`${this.#probeKey}.deleted`]);
+    if (!isNew || !await create()) return;
     throw new BucketUnusable(
       `Cannot use "${this.url}": its server ignores conditional writes (If-None-Match), so two clusters could overwrite each other's copies. ` +
         "Upgrade the server, or use another one",

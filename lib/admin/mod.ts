@@ -39,8 +39,8 @@ function limitsOf({ net }: Io, memoryBytes: number): HttpLimits {
 }
 
 /** Returns the handler for the HTTP requests that other nodes forward to this one. It also works if this node has no HTTP listener. */
-export const forwardedHttpHandler = (history: History, logs: AdminDependencies["logs"]) =>
-  forwardedHttp(async () => (await import("./v1/app.ts")).forwardedApp(history, logs));
+export const forwardedHttpHandler = (history: History, parts: Pick<AdminDependencies, "logs" | "bucket">) =>
+  forwardedHttp(async () => (await import("./v1/app.ts")).forwardedApp(history, parts));
 
 export interface AdminNode extends HttpService {
   readonly address: Address;

@@ -1,11 +1,12 @@
 /** What all parts of the bucket on one node share. */
 import type { Services } from "../broker/mod.ts";
-import { type NodeId, nodeId, toNumberOrInfinity } from "../protocol/mod.ts";
+import { type NodeId, nodeId } from "../protocol/mod.ts";
 import { refused, type Row } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { StepFailed } from "./errors.ts";
 import type { Operations, ReplyOf, RequestOf } from "./messages.ts";
 import type { Store } from "./objects/store.ts";
+import type { UndoTime } from "./undo_time.ts";
 
 export const log = logOf("bucket");
 
@@ -36,6 +37,7 @@ export interface Context {
   readonly services: Services;
   readonly store: Store;
   readonly limits: BucketLimits;
+  readonly undoTime: UndoTime;
   readonly isClosed: boolean;
   /** Monotonic time before which no records expire in the tiered partitions that this node leads. */
   readonly retentionBeginsAt: number;
@@ -63,7 +65,7 @@ export const FINISH_MS = 300_000;
 export const isController = ({ services, isClosed }: Context): boolean =>
   !isClosed && services.controller.quorum().leader === services.nodeId;
 
-export const undoMs = ({ services }: Context): number => toNumberOrInfinity(services.settings.bucketUndoMs);
+export const undoMs = ({ undoTime }: Context): number => undoTime.ms;
 
 /** Returns the brokers that may lead partitions. */
 export const activeBrokers = ({ services }: Context): readonly NodeId[] =>

@@ -18,6 +18,7 @@ import { epochsOf, isUnchecked, locate } from "./tiering/plan.ts";
 import { RemoteReader } from "./tiering/remote_reader.ts";
 import { evict } from "./tiering/tiers.ts";
 import type { Bucket, BucketHealth, TopicToRestore } from "./types.ts";
+import { UndoTime } from "./undo_time.ts";
 import { survey } from "./upload/survey.ts";
 import { upload } from "./upload/uploader.ts";
 import { Writer } from "./upload/writer.ts";
@@ -35,6 +36,7 @@ export class NodeBucket implements Bucket, Context {
   readonly services: Services;
   readonly store: Store;
   readonly limits: BucketLimits;
+  readonly undoTime: UndoTime;
   /** Execute the requests of other nodes. */
   readonly handlers: readonly AnyHandler[];
   readonly remoteLogs: RemoteReader;
@@ -62,6 +64,7 @@ export class NodeBucket implements Bucket, Context {
     this.store = new Store(services.io, objects, services.nodeId);
     const chunkSizes = { smallChunkBytes: Math.floor(packBytes / 16), tieredChunkBytes: Math.floor((limits.packBytes ?? packBytes) / 4) };
     this.limits = { ...LIMITS, packBytes, ...chunkSizes, cacheBytes: services.memory.shareOf("history"), ...limits };
+    this.undoTime = new UndoTime(services);
     this.remoteLogs = new RemoteReader(this);
     this.#startedAt = this.#reportedAt = services.io.clock.mono();
     this.#writer = new Writer(this, (report) => this.#publish(report));

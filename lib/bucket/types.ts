@@ -73,7 +73,7 @@ export interface Deletion {
 
 export interface BucketStatus {
   readonly health: BucketHealth;
-  /** The value of `bucket.undo.ms`. */
+  /** The value of `bucket.undo.ms` that applies: see `UndoTime`. */
   readonly undoMs: number;
   /** Null if the controller cannot read the bucket, has not written to it yet, or never writes to it. */
   readonly contents: BucketContents | null;

@@ -43,3 +43,6 @@ export function listDefault(type: ConfigResourceType, name: string): string | nu
   const setting = settingsOf(type).get(name);
   return setting?.type === "list" ? formatValue(setting.default) : null;
 }
+
+/** Returns false for a setting that Barnabas only accepts for compatibility. */
+export const hasEffect = (type: ConfigResourceType, name: string): boolean => settingsOf(type).get(name)?.noEffect === undefined;

@@ -49,14 +49,14 @@ export function lossOfSettings(before: EffectiveSettings, after: EffectiveSettin
   const old = cleanupOf(before);
   const next = cleanupOf(after);
   const losses: string[] = [];
-  if (next.retentionMs < old.retentionMs) losses.push(`records older than ${amountText(next.retentionMs, TIME_UNITS)}`);
+  if (next.retentionMs < old.retentionMs) losses.push(`records older than ${durationText(next.retentionMs)}`);
   if (next.retentionBytes < old.retentionBytes) {
     losses.push(`the oldest records of each partition that is larger than ${amountText(next.retentionBytes, SIZE_UNITS)}`);
   }
   const compactsEarlier = next.compacts && (!old.compacts || next.compactionLagMs < old.compactionLagMs);
   if (compactsEarlier) losses.push(old.compacts ? youngerDuplicates(next) : "all records but the last of each key, and all without a key");
   if (old.compacts && next.compacts && next.tombstoneMs < old.tombstoneMs) {
-    losses.push(`tombstones older than ${amountText(next.tombstoneMs, TIME_UNITS)}`);
+    losses.push(`tombstones older than ${durationText(next.tombstoneMs)}`);
   }
   if (next.electsUnclean && !old.electsUnclean) losses.push("the newest records of a partition whose in-sync replicas all fail");
   if (endsTiering(before, after)) losses.push("all records that have left the disks, and are only in the bucket");
@@ -71,7 +71,7 @@ function endsTiering(before: EffectiveSettings, after: EffectiveSettings): boole
 }
 
 const youngerDuplicates = ({ compactionLagMs }: Cleanup): string =>
-  `records older than ${amountText(compactionLagMs, TIME_UNITS)} whose key has a later record`;
+  `records older than ${durationText(compactionLagMs)} whose key has a later record`;
 
 function cleanupOf(settings: EffectiveSettings): Cleanup {
   const policies = valueOf(settings, "cleanup.policy").text.split(",").map((policy) => policy.trim());
@@ -112,6 +112,8 @@ const TIME_UNITS: Units = [
   [1, "ms", "ms"],
 ];
 const SIZE_UNITS: Units = [[2 ** 30, "GiB", "GiB"], [2 ** 20, "MiB", "MiB"], [2 ** 10, "KiB", "KiB"], [1, "byte", "bytes"]];
+
+export const durationText = (ms: number): string => amountText(ms, TIME_UNITS);
 
 /** Formats an amount in the largest unit that needs no rounding. */
 function amountText(amount: number, units: Units): string {

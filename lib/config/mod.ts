@@ -1,8 +1,18 @@
 /** Public API of `config`: declarations, parsing and validation of all settings. */
 export { brokerChapters, type BrokerSettingName, brokerSettings, type BrokerValues } from "./broker_settings.ts";
-export { checkConfig, checkConfigs, listDefault, unknownSetting } from "./check.ts";
+export { checkConfig, checkConfigs, hasEffect, listDefault, unknownSetting } from "./check.ts";
 export { clusterIdOf } from "./cluster_id.ts";
-export { CLEANUP_SETTINGS, cleanupDefaults, type EffectiveSettings, effectiveSettings, lossOfSettings } from "./data_loss.ts";
+export {
+  type BrokerLayers,
+  LOSS_SETTINGS,
+  lossesOfChange,
+  mayLose,
+  type SettingsChange,
+  type TopicLayer,
+  UNDO_SETTING,
+  type Undoable,
+} from "./change_loss.ts";
+export { cleanupDefaults, type EffectiveSettings, effectiveSettings, lossOfSettings } from "./data_loss.ts";
 export { type ConfigRow, describeConfigs, describeTopicConfigs, isDefault, noEffectIn } from "./describe.ts";
 export { kafkaRows } from "./kafka_rows.ts";
 export { checkGroupConfigs, limitedValue } from "./group_limits.ts";

@@ -559,7 +559,7 @@ function createBroker(
   const history = new History(services);
   const bucket = createBucket(services);
   replicas.remoteLogs = bucket?.remoteLogs ?? null;
-  const ofNodes = [...shares.handlers, ...bucket?.handlers ?? [], forwardedHttpHandler(history, context.logs ?? null)];
+  const ofNodes = [...shares.handlers, ...bucket?.handlers ?? [], forwardedHttpHandler(history, { logs: context.logs ?? null, bucket })];
   const served = [...HANDLERS, ...OWN_HANDLERS, adminRequestHandler(http)];
   const handlers = guarded(forwarding?.wrap([...served, ...ofNodes]) ?? served, services.authorizer);
   const execute = inProcess(services, handlers);

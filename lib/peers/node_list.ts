@@ -47,7 +47,7 @@ export class NodeList {
   /** A node without a list adopts the first origin that it sees, so that it never connects two clusters. */
   #originId: Uuid;
   /** The other nodes that had a list in their latest handshake. An adopted origin is forgotten when all have returned without one. */
-  readonly #witnesses = new Set<NodeId>();
+  readonly #witnesses = new Set<number>();
   #hasMoved = false;
   /** Called when `nodes` may have changed. */
   onChange: () => void = () => {};
@@ -97,7 +97,7 @@ export class NodeList {
   }
 
   /** Call this after each successful handshake. */
-  adoptOrigin(id: NodeId, { originId, listIndex }: Announcement): void {
+  adoptOrigin(id: number, { originId, listIndex }: Announcement): void {
     if (this.#list !== null) return;
     if (listIndex > 0) this.#witnesses.add(id);
     else this.#witnesses.delete(id);

@@ -10,15 +10,15 @@ const newBucket = useBuckets();
 test("nodes start with a store that refuses each write that follows another one of the same key, and leave one object each", async () => {
   const bucket = newBucket();
   const justWritten = new Set<string>();
-  const limited = <T>(write: DirectoryStore["put" | "create"]) =>
+  const limited = <T>(write: (...args: Parameters<DirectoryStore["put"]>) => Promise<T>) =>
     function (this: DirectoryStore, ...args: Parameters<DirectoryStore["put"]>) {
       if (justWritten.delete(args[0])) return Promise.reject(new IoFailed("write to", bucket.url, "EAGAIN"));
       justWritten.add(args[0]);
-      return write.apply(this, args) as Promise<T>;
+      return write.apply(this, args);
     };
   const { put, create } = DirectoryStore.prototype;
-  using _puts = spyOn(DirectoryStore.prototype, "put").mockImplementation(limited<void>(put));
-  using _creates = spyOn(DirectoryStore.prototype, "create").mockImplementation(limited<boolean>(create));
+  using _puts = spyOn(DirectoryStore.prototype, "put").mockImplementation(limited(put));
+  using _creates = spyOn(DirectoryStore.prototype, "create").mockImplementation(limited(create));
   await using cluster = await bucket.start({}, { nodes: 3 });
   await cluster.stop(1);
   await cluster.start(1);

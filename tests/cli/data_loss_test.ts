@@ -43,7 +43,6 @@ test.each<[string, string, string[]]>([
   ["config set topic/t cleanup.policy=compact", "all records but the last of each key", []],
   ["config set topic/t cleanup.policy=compact --append", "all records but the last of each key", []],
   ["config set topic/t cleanup.policy=compact --append", "older than 100 hours", ["config set broker log.cleanup.policy=compact"]],
-  ["config set topic/t unclean.leader.election.enable=true", "whose in-sync replicas all fail", []],
   ["config unset topic/t cleanup.policy", "older than 100 hours", ["config set topic/t cleanup.policy=compact"]],
   ["config set broker log.retention.ms=1d", `${IN_T} records older than 1 day.`, []],
   ["config set broker/1 log.retention.ms=1d", `${IN_T} records older than 1 day.`, []],
@@ -71,6 +70,8 @@ test.each<[string, string, string[]]>([
 test.each<[string, string[]]>([
   ["topic alter t --set retention.ms=5d", []],
   ["topic alter t --set retention.ms=1h --validate-only", []],
+  ["config set topic/t unclean.leader.election.enable=true", []],
+  ["config set broker bucket.undo.ms=1h", []],
   ["topic alter empty --set retention.ms=1h", []],
   ["config set broker log.retention.ms=5d", []],
   ["config set broker log.retention.ms=1h", ["topic alter t --set retention.ms=-1"]],

@@ -118,7 +118,7 @@ export function v1App(context: AdminContext): App {
   hangingTransactionRoutes(api, context.history);
   historyRoutes(api, context.history);
   transactionRoutes(api, context.services);
-  configRoutes(api, context.services);
+  configRoutes(api, context);
   callerRoutes(api, context.services);
   userRoutes(api, context.services);
   aclRoutes(api, context.services);
@@ -145,10 +145,11 @@ export function v1App(context: AdminContext): App {
 }
 
 /** Returns the operations that other nodes may forward to this one. */
-export function forwardedApp(history: History, logs: AdminContext["logs"]): App {
+export function forwardedApp(history: History, { logs, bucket }: Pick<AdminContext, "logs" | "bucket">): App {
   const { services } = history;
   const api = apiOf(services);
-  for (const add of [partitionRoutes, recordRoutes, scanRoute, transactionRoutes, configRoutes, deadLetterRoutes]) add(api, services);
+  for (const add of [partitionRoutes, recordRoutes, scanRoute, transactionRoutes, deadLetterRoutes]) add(api, services);
+  configRoutes(api, { services, bucket });
   logStatesRoute(api.app, services);
   groupRoutes(api, history);
   groupLagRoutes(api, history);

@@ -60,10 +60,16 @@ function settingsOf(values: EffectiveSettings): Settings {
 }
 
 /** Reads the image before it waits for the first time. */
-export async function updateEntries(io: Io, draft: Draft, image: MetadataImage, cleanupDefaults: EffectiveSettings): Promise<void> {
+export async function updateEntries(
+  io: Io,
+  draft: Draft,
+  image: MetadataImage,
+  cleanupDefaults: EffectiveSettings,
+  undoMs: number,
+): Promise<void> {
   const stale = new Set(draft.catalog.entries.keys());
   for (const [key, entry] of draft.catalog.entries) if (entry.type === "restoredEnds" && applies(entry, draft.catalog)) stale.delete(key);
-  for (const [at, [parts, entry]] of [...entriesOf(image, cleanupDefaults)].entries()) {
+  for (const [at, [parts, entry]] of [...entriesOf(image, cleanupDefaults, undoMs)].entries()) {
     if ((at + 1) % ENTRIES_PER_TURN === 0) await nextTurn(io);
     const key = JSON.stringify([entry.type, ...parts]);
     stale.delete(key);
@@ -78,8 +84,12 @@ function applies({ manifestNumber }: RestoredEnds, { topics }: Catalog): boolean
 }
 
 /** Yields each entry with the values that identify it. */
-function* entriesOf(image: MetadataImage, cleanupDefaults: EffectiveSettings): Iterable<readonly [readonly unknown[], Entry]> {
-  yield [[], { type: "cleanupDefaults", settings: settingsOf(cleanupDefaults) }];
+function* entriesOf(
+  image: MetadataImage,
+  cleanupDefaults: EffectiveSettings,
+  undoMs: number,
+): Iterable<readonly [readonly unknown[], Entry]> {
+  yield [[], { type: "cleanupDefaults", settings: settingsOf(cleanupDefaults), undoMs }];
   for (const [feature, level] of image.features) if (feature !== VERSION_FEATURE) yield [[feature], { type: "feature", feature, level }];
   for (const resource of ["broker", "group", "client-metrics"] as const) {
     // The nodes of a restored cluster are other ones.

@@ -118,8 +118,8 @@ export type Entry =
     readonly name: string;
     readonly settings: Settings;
   }
-  /** The settings that delete records, for a topic that does not set them. */
-  | { readonly type: "cleanupDefaults"; readonly settings: Settings }
+  /** The settings that delete records, for a topic that does not set them. `undoMs`: see `UndoTime`. Older versions leave it out. */
+  | { readonly type: "cleanupDefaults"; readonly settings: Settings; readonly undoMs?: number }
   | { readonly type: "feature"; readonly feature: string; readonly level: number };
 
 export interface StoredDeletion extends Pick<Deletion, "kind" | "atMs"> {

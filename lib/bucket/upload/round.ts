@@ -135,7 +135,7 @@ export class Round {
     if (image.index !== this.#memory.metadataIndex) {
       this.#memory.metadataIndex = image.index;
       updateTopics(draft, image);
-      await updateEntries(context.services.io, draft, image, cleanupDefaults(nodeSettings));
+      await updateEntries(context.services.io, draft, image, cleanupDefaults(nodeSettings), context.undoTime.follow(draft.catalog));
     }
     const found = { offsets: [] as LedLog[], records: [] as LedLog[], isComplete: true };
     for (const { metadata } of draft.catalog.topics.values()) {

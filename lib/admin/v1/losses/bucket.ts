@@ -1,9 +1,10 @@
 /** Describes the records that can be deleted after the confirmation of a restore or of a loss. */
 import type { Call, Services } from "../../../broker/mod.ts";
 import type { BucketStatus } from "../../../bucket/mod.ts";
-import { cleanupDefaults, effectiveSettings, lossOfSettings } from "../../../config/mod.ts";
+import { type BrokerLayers, lossesOfChange } from "../../../config/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
 import { lossesText } from "./records.ts";
+import { brokerLayers, topicLayer } from "./settings.ts";
 import { topicsText } from "./words.ts";
 
 /** The settings that equal the state of an unconfirmed topic. */
@@ -26,13 +27,9 @@ export async function lossOfConfirmation(
   call: Call,
 ): Promise<string | null> {
   const { restored, lost, lacking } = waitingTopics(status, only);
-  const defaults = cleanupDefaults(services.nodeSettings);
-  const losses = new Map<TopicImage, string>();
-  for (const topic of restored.flatMap((name) => services.controller.image.topics.get(name) ?? [])) {
-    const settings = effectiveSettings(defaults, topic.configs);
-    const loss = topic.internal ? null : lossOfSettings(effectiveSettings(settings, KEEP_ALL), settings);
-    if (loss !== null) losses.set(topic, loss);
-  }
+  const topics = restored.flatMap((name) => services.controller.image.topics.get(name) ?? []).filter(({ internal }) => !internal);
+  const brokers = topics.length === 0 ? [] : await brokerLayers(services, call.deadline);
+  const losses = new Map(topics.flatMap((topic) => [...lossOfRelease(topic, brokers)]));
   const sentences = [await lossesText(services, losses, call) ?? []].flat();
   if (lost.length > 0 || status.contents === null && status.health.lostTopicCount > (status.health.lackingTopicCount ?? 0)) {
     const where = lost.length > 0 ? ` in ${topicsText(services, call.caller, lost)}` : "";
@@ -45,4 +42,14 @@ export async function lossOfConfirmation(
     );
   }
   return sentences.join(" ") || null;
+}
+
+/** A confirmation equals the change from `KEEP_ALL` to the topic's own settings. */
+function lossOfRelease(topic: TopicImage, brokers: readonly BrokerLayers[]): ReadonlyMap<string, string> {
+  const operations = Array.from(KEEP_ALL.keys(), (name) => {
+    const value = topic.configs.get(name) ?? null;
+    return { name, value, operation: value === null ? "delete" : "set" } as const;
+  });
+  const waiting = { ...topicLayer(topic), configs: new Map([...topic.configs, ...KEEP_ALL]), isTiered: false };
+  return lossesOfChange({ type: "topic", name: topic.name, operations }, brokers, [waiting]).topics;
 }

@@ -1,11 +1,12 @@
 /** Operations that list and change the settings of topics, brokers and groups. The `config` module defines the settings. */
 import { z } from "@hono/zod-openapi";
 import { type Call, type Services, settingsOf } from "../../../broker/mod.ts";
-import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, isDefault } from "../../../config/mod.ts";
+import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, hasEffect, isDefault } from "../../../config/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import type { ConfigOperation } from "../../../state/mod.ts";
+import type { AdminContext } from "../../context.ts";
 import { onCluster, onGroup, onTopic } from "../access.ts";
-import { lossOfSettingsChange } from "../losses/records.ts";
+import { lossOfSettingsChange } from "../losses/settings.ts";
 import type { Api } from "../operation.ts";
 import { nextCursor, pageByText, pageQuery } from "../paging.ts";
 import { booleanParam, brokerParam, field, flag, groupId, text, topicName, validateOnly } from "../params.ts";
@@ -66,6 +67,8 @@ const query = {
   ...pageQuery,
 };
 
+type Parts = Pick<AdminContext, "services" | "bucket">;
+
 interface Resource {
   readonly type: "topic" | "broker" | "group";
   readonly name: string;
@@ -91,14 +94,15 @@ const ofBroker = (services: Services, { broker }: { readonly broker: number }): 
 const audited = ({ body }: { readonly body: z.output<typeof ConfigChange> }) =>
   body.validateOnly ? null : { set: Object.keys(body.set ?? {}), remove: body.remove ?? [] };
 
-export function configRoutes(api: Api, services: Services): void {
-  topicConfigRoutes(api, services);
-  brokerConfigRoutes(api, services);
-  clusterConfigRoutes(api, services);
-  groupConfigRoutes(api, services);
+export function configRoutes(api: Api, context: Parts): void {
+  topicConfigRoutes(api, context);
+  brokerConfigRoutes(api, context);
+  clusterConfigRoutes(api, context);
+  groupConfigRoutes(api, context);
 }
 
-function groupConfigRoutes(api: Api, services: Services): void {
+function groupConfigRoutes(api: Api, context: Parts): void {
+  const { services } = context;
   const ofGroup = ({ group }: { readonly group: string }): Resource => ({ type: "group", name: group });
   api.add({
     method: "get",
@@ -131,7 +135,8 @@ function groupConfigRoutes(api: Api, services: Services): void {
   }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(services, ofGroup(params), body, deadline) }));
 }
 
-function topicConfigRoutes(api: Api, services: Services): void {
+function topicConfigRoutes(api: Api, context: Parts): void {
+  const { services } = context;
   api.add({
     method: "get",
     path: "/v1/topics/{topic}/configs",
@@ -158,14 +163,15 @@ function topicConfigRoutes(api: Api, services: Services): void {
     body: ConfigChange,
     access: [onTopic("alter-configs")],
     audited,
-    loses: ({ params, body, ...call }) => lossOf(services, ofTopic(services, params), body, call),
+    loses: ({ params, body, ...call }) => lossOf(context, ofTopic(services, params), body, call),
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [404, 507],
   }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(services, ofTopic(services, params), body, deadline) }));
 }
 
-function brokerConfigRoutes(api: Api, services: Services): void {
+function brokerConfigRoutes(api: Api, context: Parts): void {
+  const { services } = context;
   api.add({
     method: "get",
     path: "/v1/brokers/{broker}/configs",
@@ -192,14 +198,15 @@ function brokerConfigRoutes(api: Api, services: Services): void {
     body: ConfigChange,
     access: [onCluster("alter-configs")],
     audited,
-    loses: ({ params, body, ...call }) => lossOf(services, ofBroker(services, params), body, call),
+    loses: ({ params, body, ...call }) => lossOf(context, ofBroker(services, params), body, call),
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [404, 507],
   }, async ({ params, body, deadline }) => ({ status: 200, body: await changed(services, ofBroker(services, params), body, deadline) }));
 }
 
-function clusterConfigRoutes(api: Api, services: Services): void {
+function clusterConfigRoutes(api: Api, context: Parts): void {
+  const { services } = context;
   api.add({
     method: "get",
     path: "/v1/cluster/configs",
@@ -223,7 +230,7 @@ function clusterConfigRoutes(api: Api, services: Services): void {
     body: ConfigChange,
     access: [onCluster("alter-configs")],
     audited,
-    loses: ({ body, ...call }) => lossOf(services, ALL_BROKERS, body, call),
+    loses: ({ body, ...call }) => lossOf(context, ALL_BROKERS, body, call),
     answer: ConfigPage,
     answers: { 200: "The changed settings" },
     problems: [507],
@@ -257,10 +264,11 @@ async function execute({ controller }: Services, resource: Resource, body: z.out
   return operations;
 }
 
-async function lossOf(services: Services, resource: Resource, body: z.output<typeof ConfigChange>, call: Call): Promise<string | null> {
+async function lossOf(context: Parts, resource: Resource, body: z.output<typeof ConfigChange>, call: Call): Promise<string | null> {
   if (resource.type === "group") return null;
-  const operations = await execute(services, resource, { ...body, validateOnly: true }, call.deadline);
-  return await lossOfSettingsChange(services, { type: resource.type, name: resource.name, operations }, call);
+  const all = await execute(context.services, resource, { ...body, validateOnly: true }, call.deadline);
+  const operations = all.filter(({ name }) => hasEffect(resource.type, name));
+  return await lossOfSettingsChange(context, { type: resource.type, name: resource.name, operations }, call);
 }
 
 async function changed(

@@ -111,7 +111,7 @@ export interface FillFailure {
 export interface Report {
   readonly problem: string | null;
   /** Null if the controller cannot read the bucket. */
-  readonly counts: Pick<BucketHealth, "damagedObjectCount" | "lostTopicCount" | "lackingTopicCount"> | null;
+  readonly counts: Pick<BucketHealth, "damagedObjectCount" | "lostTopicCount" | "lackingTopicCount" | "strayObjectCount"> | null;
   readonly isFenced: boolean;
   /** Null if the controller has seen no complete copy. */
   readonly ageMs: number | null;

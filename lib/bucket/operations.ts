@@ -50,7 +50,7 @@ export class OperatorRequests {
     const isStopped = () => !isController(this.#context);
     const { verification, damage } = await verify(this.#context.store, show, isStopped, this.#writer.manifests);
     this.#writer.repair(damage);
-    if (verification.damagedCount > 0) await this.#nextRound();
+    if (verification.damagedCount + damage.mendedPacks.length > 0) await this.#nextRound();
     this.#verification = verification;
   }
 

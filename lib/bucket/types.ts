@@ -20,6 +20,8 @@ export interface BucketHealth {
   readonly problem: string | null;
   /** Number of damaged or missing objects that are not replaced yet. */
   readonly damagedObjectCount: number;
+  /** Number of packs without a manifest that may have the only copy of records. They stay for the undo time. Absent if unknown. */
+  readonly strayObjectCount?: number;
   /** Number of restored topics whose retention and compaction wait for `confirm`. */
   readonly unconfirmedTopicCount: number;
   /** Number of topics that have lost records without a deletion. Nothing expires in the bucket until `confirm`. */

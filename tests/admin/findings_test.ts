@@ -100,6 +100,7 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["nodes with another bucket or none", buckets({}, { url: "s3://a/c" }, null), ["warning bucket-differs 2", "warning bucket-differs 3"]],
   ["nodes without a bucket", buckets(null, null, null), []],
   ["damaged objects", buckets({ damagedObjectCount: 2 }), ["warning bucket-damaged "]],
+  ["objects without a manifest", buckets({ strayObjectCount: 2 }), ["warning bucket-unknown-objects "]],
   ["missing records of a tiered topic", buckets({ lostTopicCount: 1, lackingTopicCount: 1 }), ["error tiered-records-missing "]],
   ["lost and restored topics", buckets({ lostTopicCount: 1, unconfirmedTopicCount: 1 }), [
     "warning bucket-records-lost ",

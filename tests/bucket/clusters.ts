@@ -71,12 +71,26 @@ export async function restoreTopic(cluster: TestCluster, topic: Pick<TopicToRest
   await cluster.until(({ topics }) => topics.get(topic.as)?.restore?.source === null);
 }
 
+export async function verify(cluster: TestCluster) {
+  valueOf(await bucketOf(cluster).verify(deadlineOf(cluster)));
+  while ((await statusOf(cluster)).verification!.state === "running") await round(cluster);
+  return (await statusOf(cluster)).verification!;
+}
+
 export const adminOf = ({ bootstrapServers }: TestCluster) => Admin.connect({ bootstrapServers });
 
 /** Writes each value to partition 0, in a batch of its own. */
 export async function write({ bootstrapServers }: TestCluster, topic: string, ...values: readonly string[]): Promise<void> {
   await using producer = await Producer.connect({ bootstrapServers });
   for (const value of values) await producer.send({ topic, partition: 0, value });
+}
+
+/** Writes each value, and copies it with a manifest of its own. */
+export async function writeRounds(cluster: TestCluster, topic: string, values: Iterable<string>): Promise<void> {
+  for (const value of values) {
+    await write(cluster, topic, value);
+    await copyAll(cluster);
+  }
 }
 
 /** Writes a last record to partition 0, and returns all before it as "OFFSET:VALUE". Also shows records of aborted transactions. */

@@ -6,7 +6,20 @@ import { Producer } from "../../lib/connect.ts";
 import { DeadlineExceeded } from "../../lib/io/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
 import type { TestCluster } from "../support/cluster.ts";
-import { adminOf, bucketOf, copyAll, deadlineOf, read, restoreTopic, round, statusOf, useBuckets, valueOf, write } from "./clusters.ts";
+import {
+  adminOf,
+  bucketOf,
+  copyAll,
+  deadlineOf,
+  read,
+  restoreTopic,
+  round,
+  statusOf,
+  useBuckets,
+  valueOf,
+  verify,
+  write,
+} from "./clusters.ts";
 
 const newBucket = useBuckets();
 const topicsOf = (...names: string[]) => ({ topics: names.map((name) => ({ name, partitions: 1, configs: new Map() })) });
@@ -105,19 +118,15 @@ test("verify finds damaged and missing objects, and they are uploaded again", as
   const [first, second] = bucket.files("packs");
   writeFileSync(first!, readFileSync(first!).fill(7, 20, 24));
   rmSync(second!);
-  const verify = async () => {
-    valueOf(await bucketOf(cluster).verify(deadlineOf(cluster)));
-    await copyAll(cluster, async () => (await statusOf(cluster)).verification!.state === "done");
-    return (await statusOf(cluster)).verification!.damaged.map(({ problem }) => problem);
-  };
-  expect(await verify()).toEqual(["has a wrong checksum", "is missing"]);
+  const problems = async () => (await verify(cluster)).damaged.map(({ problem }) => problem);
+  expect(await problems()).toEqual(["has a wrong checksum", "is missing"]);
   rmSync(bucket.files("manifests").at(-2)!);
-  expect(await verify()).toContain("is damaged or missing");
-  expect(await verify()).toEqual([]);
+  expect(await problems()).toContain("is damaged or missing");
+  expect(await problems()).toEqual([]);
   await write(cluster, "orders", "d");
   await copyAll(cluster);
   for (const kind of ["manifests", "packs"] as const) rmSync(bucket.files(kind).at(-1)!);
-  expect(await verify()).toEqual(["is damaged or missing", "is missing"]);
+  expect(await problems()).toEqual(["is damaged or missing", "is missing"]);
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d"]);
 });
@@ -290,13 +299,8 @@ test("an object with the name of a far later manifest costs few requests", async
   await using cluster = await bucket.start({}, { ...topicsOf("orders"), tuningOf: () => ({ bucket: { sweepMs: 0 } }) });
   await write(cluster, "orders", "a");
   await copyAll(cluster);
-  const verify = async () => {
-    valueOf(await bucketOf(cluster).verify(deadlineOf(cluster)));
-    while ((await statusOf(cluster)).verification!.state === "running") await round(cluster);
-    return (await statusOf(cluster)).verification;
-  };
   writeFileSync(`${bucket.folder}/manifests/500000000000`, "");
-  expect(await verify()).toMatchObject({ state: "done", damagedCount: 100 });
+  expect(await verify(cluster)).toMatchObject({ state: "done", damagedCount: 100 });
   await copyAll(cluster);
   await restoreTopic(cluster, { topic: "orders", as: "found" });
   expect(await read(cluster, "found")).toEqual(["0:a"]);
@@ -328,11 +332,11 @@ test("the sweep of a large bucket takes several rounds, and misses only the pack
   const [kept, gone] = bucket.files("packs");
   rmSync(gone!);
   for (let at = 0; at < 2_100; at++) writeFileSync(`${bucket.folder}/packs/000000000000-${at}`, "");
-  await round(cluster);
-  expect(bucket.files("packs").length).toBe(1_101);
-  await copyAll(cluster, () => bucket.files("packs").length === 2);
+  for (let count = 0; count < 2; count++) await round(cluster);
+  expect(bucketOf(cluster).health.strayObjectCount).toBe(1_000);
+  await copyAll(cluster, () => bucketOf(cluster).health.strayObjectCount === 2_100 && bucket.has("gone"));
   expect(bucket.files("packs").filter((path) => readFileSync(path).includes("kept"))).toEqual([kept!]);
-  expect(bucket.has("gone")).toBe(true);
+  expect(bucket.files("packs").length).toBe(2_102);
 });
 
 test("an emptied bucket is noticed and filled again, long before anything expires", async () => {

@@ -42,6 +42,7 @@ export function* bucketFindings({ brokers }: { readonly brokers: readonly Node[]
   if (bucket === undefined) return;
   if (bucket.state !== "read-only") yield* differentUrls(brokers, bucket);
   yield* copy(bucket);
+  yield* unknownObjects(bucket);
   yield* confirmations(bucket);
 }
 
@@ -107,6 +108,22 @@ function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount, hasTiere
     fixes: [
       fix("Make sure that no lifecycle rule and no other program deletes or changes objects below the prefix"),
       fix("Wait for the uploads, and check the bucket again", "barnabas bucket verify"),
+    ],
+  };
+}
+
+function* unknownObjects({ url, strayObjectCount = 0 }: BucketFacts): Iterable<Finding> {
+  if (strayObjectCount === 0) return;
+  yield {
+    id: "bucket-unknown-objects",
+    severity: "warning",
+    nodes: [],
+    problem: `The bucket ${url} has ${counted(strayObjectCount, "object")} without a manifest`,
+    impact: 'Such objects may have records that this cluster lacks. They are deleted after "bucket.undo.ms"',
+    fixes: [
+      fix("Make sure that no other program deletes or adds objects below the prefix"),
+      fix("Check that the topics have all records. If so, nothing else is needed", STATUS),
+      fix('Otherwise copy the whole prefix to a safe place now, and see "Missing manifests" in docs/bucket.md'),
     ],
   };
 }

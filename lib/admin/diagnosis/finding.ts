@@ -51,6 +51,7 @@ export const FINDING_IDS = [
   "bucket-differs",
   "bucket-behind",
   "bucket-damaged",
+  "bucket-unknown-objects",
   "bucket-records-lost",
   "tiered-records-missing",
   "restore-unconfirmed",

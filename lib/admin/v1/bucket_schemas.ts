@@ -19,6 +19,7 @@ export const BucketHealth = z.object({
   lagMs: count("The setting `bucket.lag.ms`", 60000),
   problem: reason("Why the copy is not up to date; null if there is no known reason"),
   damagedObjectCount: count("Number of damaged or missing objects that are not replaced yet", 0),
+  strayObjectCount: count("Number of objects without a manifest that may have the only copy of records. They expire", 0).optional(),
   unconfirmedTopicCount: count("Number of restored topics whose retention and compaction wait for a confirmation", 0),
   lostTopicCount: count("Number of topics that have lost records without a deletion. Nothing expires until a confirmation", 0),
   lackingTopicCount: count("Number of those topics that are tiered, and whose lost records the bucket lacks too", 0).optional(),

@@ -27,6 +27,8 @@ export class Catalog {
   readonly #liveBytes = new Map<string, number>();
   /** The packs that the current manifest changes, and whether it has left a part of them unused. */
   readonly #touched = new Map<string, boolean>();
+  readonly #expiredPacks = new Set<string>();
+  #expiredBefore = 0;
   #snapshots: readonly Snapshot[] = [];
   #header: ManifestHeader | null = null;
 
@@ -48,9 +50,23 @@ export class Catalog {
   get deletions(): readonly StoredDeletion[] {
     return [...this.#deletions.values()].sort((a, b) => b.manifestNumber - a.manifestNumber);
   }
-  /** The oldest first. Earlier manifests have expired. */
+  /** The oldest first. */
   get snapshots(): readonly Snapshot[] {
     return this.#snapshots;
+  }
+
+  /** The packs that have expired, and may not be deleted yet. */
+  get expiredPacks(): ReadonlySet<string> {
+    return this.#expiredPacks;
+  }
+  /** The manifests with lower numbers have expired. */
+  get expiredBefore(): number {
+    return this.#expiredBefore;
+  }
+
+  /** Call this after deleting expired packs. No manifest notes that: until the next snapshot, a new controller deletes them again. */
+  forget(names: readonly string[]): void {
+    for (const name of names) this.#expiredPacks.delete(name);
   }
 
   copyOf({ topicId, partition }: PartitionKey): PartitionCopy | undefined {
@@ -68,6 +84,7 @@ export class Catalog {
         return void this.#topics.delete(change.topicId);
       case "pack":
         this.#packs.set(change.pack.name, change.pack);
+        this.#expiredPacks.delete(change.pack.name);
         return this.#count(change.pack.name, 0);
       case "deletion":
         return void this.#deletions.set(`${change.deletion.metadata.topicId} ${change.deletion.kind}`, change.deletion);
@@ -101,6 +118,8 @@ export class Catalog {
 
   /** Yields the changes that turn an empty catalog into this one. */
   *contents(): Iterable<Change> {
+    for (const name of this.#expiredPacks) yield { type: "pack", pack: { name, bytes: 0, crc: 0, retiredIn: 0 } };
+    yield { type: "expired", snapshotNumber: this.#expiredBefore };
     for (const snapshot of this.#snapshots) yield { type: "snapshot", snapshot };
     for (const deletion of this.#deletions.values()) yield { type: "deletion", deletion };
     for (const [key, entry] of this.#entries) yield { type: "entry", key, entry };
@@ -172,6 +191,7 @@ export class Catalog {
   }
 
   #expire(snapshotNumber: number): void {
+    this.#expiredBefore = snapshotNumber;
     this.#snapshots = this.#snapshots.filter(({ number }) => number >= snapshotNumber);
     for (const [key, { manifestNumber, kind }] of this.#deletions) {
       invariant(kind !== "lost", "nothing expires while the bucket has the last copy of lost records");
@@ -181,6 +201,7 @@ export class Catalog {
       if (retiredIn > snapshotNumber) continue;
       invariant(this.#liveBytes.get(name) === 0, "a pack expires only when no partition has a chunk in it");
       for (const byName of [this.#packs, this.#liveBytes, this.#touched]) byName.delete(name);
+      this.#expiredPacks.add(name);
     }
   }
 }

@@ -60,6 +60,12 @@ export interface Pack {
   /** The first manifest that has no chunk in this pack. */
   readonly retiredIn?: number;
   readonly isDamaged?: true;
+  /**
+   * Set if a sweep has found the pack, and no manifest had added it. It is retired, and counts as damaged, because it has no checksum.
+   * - `leftover`: its manifest was written without it, after a failure. The records were uploaded again.
+   * - `stray`: its manifest is missing, so it may have the only copy of records.
+   */
+  readonly unknown?: "leftover" | "stray";
 }
 
 /** The last batch that was uploaded. If the log has another one at its offset, the log no longer continues the copy. */

@@ -36,6 +36,8 @@ export async function verifyBucket(io: Io, objects: ObjectStore, onProgress: (st
 export interface Damage {
   readonly packs: readonly string[];
   readonly hasManifests: boolean;
+  /** Packs that count as damaged, and are intact again. */
+  readonly mendedPacks?: readonly string[];
 }
 
 /**
@@ -52,6 +54,7 @@ export async function verify(
   let state: Verification = { startedAtMs, state: "running", failure: null, checkedBytes: 0, totalBytes: 0, damagedCount: 0, damaged: [] };
   const update = (changes: Partial<Verification>) => onProgress(state = { ...state, ...changes });
   const found = new Map<string, string>();
+  const mendedPacks: string[] = [];
   let manifests: readonly number[] = [];
   const [writtenNumber, writtenPacks] = [written?.lastNumber ?? 0, [...written?.catalog.packs.values() ?? []]];
   update({});
@@ -61,12 +64,14 @@ export async function verify(
     if (lastNumber === 0) throw new BucketUnusable(`Cannot verify "${store.url}": it has no copy of a cluster`);
     manifests = await damagedManifests(store, { ...loaded, lastNumber });
     const known = manifests.length > 0 && written !== null ? writtenPacks : [...loaded.catalog.packs.values()];
-    // A pack that was replaced because of its damage can only expire.
-    const packs = known.filter(({ isDamaged, retiredIn }) => !isDamaged || retiredIn === undefined);
+    const packs = known.filter(({ unknown }) => unknown === undefined);
     update({ totalBytes: sizeOf(packs) });
     for await (const [pack, problem] of readingAhead(packs, READS_MAX, (pack) => problemOfPack(store, pack))) {
       if (isStopped()) throw new BucketUnusable("The node has stopped, or is no longer the controller. Verify again");
-      if (problem !== null) found.set(pack.name, pack.retiredIn === undefined ? problem : `${problem}, and is only kept to undo deletions`);
+      if (problem === null && pack.isDamaged) mendedPacks.push(pack.name);
+      else if (problem !== null && pack.retiredIn === undefined) found.set(pack.name, problem);
+      // A pack that was replaced because of its damage can only expire.
+      else if (problem !== null && !pack.isDamaged) found.set(pack.name, `${problem}, and is only kept to undo deletions`);
       update({ checkedBytes: state.checkedBytes + pack.bytes });
     }
     // The cluster may have deleted expired packs meanwhile.
@@ -80,7 +85,7 @@ export async function verify(
     ...Array.from(found, ([name, problem]) => ({ key: packKey(name), problem })),
   ];
   update({ state: state.failure === null ? "done" : "failed", damagedCount: damaged.length, damaged: damaged.slice(0, LISTED_MAX) });
-  return { verification: state, damage: { packs: [...found.keys()], hasManifests: manifests.length > 0 } satisfies Damage };
+  return { verification: state, damage: { packs: [...found.keys()], hasManifests: manifests.length > 0, mendedPacks } satisfies Damage };
 }
 
 /** Returns at most `LISTED_MAX` numbers. One snapshot repairs them all. */
@@ -92,7 +97,8 @@ async function damagedManifests(store: Store, { latest, lastNumber }: Loaded): P
   return damaged;
 }
 
-async function problemOfPack(store: Store, pack: Pack): Promise<string | null> {
-  const bytes = await store.getPack(pack.name, 0, pack.bytes);
-  return bytes === null ? "is missing" : bytes.length !== pack.bytes || crc32c(bytes) !== pack.crc ? "has a wrong checksum" : null;
+function problemOfPack(store: Store, { name, bytes, crc }: Pack): Promise<string | null> {
+  const check = (read: Uint8Array | null) =>
+    read === null ? "is missing" : read.length !== bytes || crc32c(read) !== crc ? "has a wrong checksum" : null;
+  return store.readPack({ pack: name, position: 0, bytes }, check, (problem) => problem === null);
 }

@@ -24,7 +24,8 @@ export function* numbersFrom(first: number, last: number): Generator<number> {
   for (let number = first; number <= last; number++) yield number;
 }
 
-const read = async (store: Store, number: number): Promise<Manifest | null> => decodeManifest(number, await store.getManifest(number));
+const readOnce = async (store: Store, number: number): Promise<Manifest | null> => decodeManifest(number, await store.getManifest(number));
+const read = (store: Store, number: number): Promise<Manifest | null> => store.readAgain(() => readOnce(store, number));
 
 /** Yields each manifest, or null for one that is damaged or missing. */
 export const readManifests = (store: Store, numbers: Iterable<number>) => readingAhead(numbers, READS_MAX, (number) => read(store, number));
@@ -65,7 +66,7 @@ export async function loadCatalog(store: Store, upTo?: number): Promise<Loaded> 
 
 /** Adds the manifests that were written since the listing. Without this, a busy writer would always be first with the next one. */
 export async function withLaterManifests(store: Store, loaded: Loaded): Promise<Loaded> {
-  for (let manifest; loaded.damaged === null && (manifest = await read(store, loaded.lastNumber + 1)) !== null;) {
+  for (let manifest; loaded.damaged === null && (manifest = await readOnce(store, loaded.lastNumber + 1)) !== null;) {
     const { header } = manifest;
     const catalog = header.snapshotNumber === header.number ? new Catalog() : loaded.catalog;
     await applyManifest(store, catalog, manifest);
@@ -77,7 +78,7 @@ export async function withLaterManifests(store: Store, loaded: Loaded): Promise<
 /** Brings a catalog up to date that another cluster writes. Reads all of it again only if the next manifest has expired or is damaged. */
 export async function reloadCatalog(store: Store, known: Loaded | null): Promise<Loaded> {
   if (known === null || known.damaged !== null) return await loadCatalog(store);
-  const lastNumber = (await store.listManifests()).at(-1) ?? 0;
+  const lastNumber = (await store.listManifestsOnce()).at(-1) ?? 0;
   const loaded = await withLaterManifests(store, known);
   return loaded.lastNumber < lastNumber ? await loadCatalog(store) : loaded;
 }

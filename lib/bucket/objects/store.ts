@@ -1,6 +1,6 @@
 /** The objects of a bucket: their keys, the time limits of requests, and the check of permissions. */
 import { type Deadline, DeadlineExceeded, type Io, type ObjectStore } from "../../io/mod.ts";
-import { NUMBER_DIGITS } from "../catalog/types.ts";
+import { type Chunk, NUMBER_DIGITS } from "../catalog/types.ts";
 import { BucketUnusable, REQUEST_OP } from "../errors.ts";
 
 /** Time for a request without its bytes, and the lowest speed in bytes per millisecond at which they may be transferred. */
@@ -10,6 +10,8 @@ const SPEED_MIN = 256;
 const MANIFEST_BYTES = 32 * 1024 * 1024;
 const PACK_SHARE_MIN = 1 / 16;
 const DELETES_MAX = 1_000;
+/** The pauses before an object is read again that seems to be damaged or missing. */
+const REREAD_MS = [20, 200];
 
 /** @throws {BucketUnusable} if the number is too large. Only an object from another program can cause that. */
 function digits(number: number): string {
@@ -62,9 +64,24 @@ export class Store {
     this.stats.uploadedBytes += bytes.length;
   }
 
-  /** Returns null if the pack is missing, and fewer bytes if it is too short. */
-  getPack(name: string, position: number, bytes: number): Promise<Uint8Array | null> {
-    return this.#counted(this.#objects.get(packKey(name), this.#deadline(bytes), { position, bytes }));
+  /** Repeats a read until its result is good, or gives up and returns the last one. A store or a proxy can send a wrong reply. */
+  async readAgain<T>(read: () => Promise<T>, isGood = (result: T): boolean => result !== null): Promise<T> {
+    for (const pauseMs of REREAD_MS) {
+      const result = await read();
+      if (isGood(result)) return result;
+      await new Promise<void>((resolve) => this.io.timers.after(pauseMs, resolve));
+    }
+    return await read();
+  }
+
+  /** Reads a part of a pack with `readAgain`. @param decode gets null if the pack is missing, and fewer bytes if it is too short. */
+  readPack<T>(
+    { pack, position, bytes }: Pick<Chunk, "pack" | "position" | "bytes">,
+    decode: (bytes: Uint8Array | null) => T,
+    isGood?: (result: T) => boolean,
+  ): Promise<T> {
+    const get = () => this.#counted(this.#objects.get(packKey(pack), this.#deadline(bytes), { position, bytes }));
+    return this.readAgain(async () => decode(await get()), isGood);
   }
 
   /** Returns false if another manifest has this number. */
@@ -80,8 +97,13 @@ export class Store {
     return this.#counted(this.#objects.get(manifestKey(number), this.#deadline(MANIFEST_BYTES)));
   }
 
-  /** Returns the numbers in ascending order. */
+  /** Returns the numbers in ascending order. Nothing shows that a listing is incomplete, so this adds up two. */
   async listManifests(): Promise<readonly number[]> {
+    return [...new Set([...await this.listManifestsOnce(), ...await this.listManifestsOnce()])].sort((a, b) => a - b);
+  }
+
+  /** For callers that conclude nothing from a missing number. */
+  async listManifestsOnce(): Promise<readonly number[]> {
     return [...(await this.#list("manifests/", /^\d{12}$/)).sizes.keys()].map(Number);
   }
 

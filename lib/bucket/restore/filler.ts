@@ -2,7 +2,7 @@
 import { type Deadline, nextTurn } from "../../io/mod.ts";
 import { baseOffsetOf, type KafkaErrorName, OFFSETS_TOPIC } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { manifestOfPack } from "../catalog/types.ts";
+import { type Chunk, manifestOfPack } from "../catalog/types.ts";
 import { atController, type Context, log, PACKS_IN_MEMORY, STEP_MS } from "../context.ts";
 import { BucketUnusable, problemOf, SKIP_ADVICE, StepFailed } from "../errors.ts";
 import type { FillFailure, FillPiece, RequestOf } from "../messages.ts";
@@ -61,8 +61,16 @@ async function download({ store }: Context, pieces: readonly FillPiece[]): Promi
   if (chunks.length === 0) return () => NOTHING;
   const first = chunks.reduce((min, { position }) => Math.min(min, position), Infinity);
   const end = chunks.reduce((max, { position, bytes }) => Math.max(max, position + bytes), 0);
-  const span = await store.getPack(chunks[0]!.pack, first, end - first);
-  return ({ chunk }) => span && decodeChunk(chunk!, span.subarray(chunk!.position - first, chunk!.position - first + chunk!.bytes));
+  const contents = new Map<Chunk, ChunkContent | null>();
+  const decode = (span: Uint8Array | null) => {
+    for (const chunk of chunks) {
+      const at = chunk.position - first;
+      contents.set(chunk, contents.get(chunk) ?? decodeChunk(chunk, span && span.subarray(at, at + chunk.bytes)));
+    }
+    return contents.values().every((content) => content !== null);
+  };
+  await store.readPack({ pack: chunks[0]!.pack, position: first, bytes: end - first }, decode, (areIntact) => areIntact);
+  return ({ chunk }) => contents.get(chunk!)!;
 }
 
 function damageOf({ services }: Context, { topicId, partition, chunk }: FillPiece): string {

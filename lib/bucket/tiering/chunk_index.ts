@@ -113,19 +113,21 @@ export class ChunkIndex {
 
   /** @throws {RecordsLost} */
   async download(partition: Partition, span: Span): Promise<SpanContent> {
-    const { chunk, part, from, end } = span;
-    const bytes = await this.#context.store.getPack(chunk.pack, part?.position ?? chunk.position, span.bytes);
-    const whole = part === null ? decodeChunk(chunk, bytes) : null;
-    if (whole !== null) return { batches: whole.batches, aborted: whole.trailer.aborted };
-    if (part === null || bytes === null || !isBlock(part.block, bytes)) throw damaged(partition, chunk.pack, span);
-    return { batches: bytes, aborted: part.aborted.filter(({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < end) };
+    const { chunk: { pack, position }, part, bytes } = span;
+    const content = await this.#context.store.readPack(
+      { pack, position: part?.position ?? position, bytes },
+      (read) => decodeSpan(span, read),
+    );
+    if (content === null) throw damaged(partition, pack, span);
+    return content;
   }
 
   #trailerOf(partition: Partition, chunk: IndexedChunk) {
     const { pack, position, bytes, trailerBytes, baseOffset: from, endOffset: end } = chunk;
     const key = `${pack} ${position}`;
     const read = async () => {
-      const trailer = decodeTrailer(chunk, await this.#context.store.getPack(pack, position + bytes - trailerBytes, trailerBytes));
+      const place = { pack, position: position + bytes - trailerBytes, bytes: trailerBytes };
+      const trailer = await this.#context.store.readPack(place, (read) => decodeTrailer(chunk, read));
       if (trailer === null) throw damaged(partition, pack, { from, end });
       return trailer;
     };
@@ -168,6 +170,16 @@ export class ChunkIndex {
     this.#keptBytes -= this.#kept.get(key)?.bytes ?? 0;
     this.#kept.delete(key);
   }
+}
+
+/** Returns null if the bytes are not those of the span. */
+function decodeSpan({ chunk, part, from, end }: Span, bytes: Uint8Array | null): SpanContent | null {
+  if (part === null) {
+    const whole = decodeChunk(chunk, bytes);
+    return whole && { batches: whole.batches, aborted: whole.trailer.aborted };
+  }
+  if (bytes === null || !isBlock(part.block, bytes)) return null;
+  return { batches: bytes, aborted: part.aborted.filter(({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < end) };
 }
 
 function damaged(partition: Partition, pack: string, { from, end }: OffsetRange): RecordsLost {

@@ -185,8 +185,7 @@ export class Tiers {
   async #expireParts(partly: readonly (readonly [LedLog, Chunk])[], nowMs: number, changes: TierChange[]): Promise<string | null> {
     const { services: { io }, store } = this.#context;
     const endsAt = io.clock.mono() + SEARCH_MS;
-    const read = async ([, chunk]: readonly [LedLog, Chunk]) =>
-      decodeChunk(chunk, await store.getPack(chunk.pack, chunk.position, chunk.bytes));
+    const read = ([, chunk]: readonly [LedLog, Chunk]) => store.readPack(chunk, (bytes) => decodeChunk(chunk, bytes));
     try {
       for await (const [[log, chunk], content] of readingAhead(partly, PACKS_IN_MEMORY, read)) {
         io.coveragePoint("bucket.tier.partly_expired");

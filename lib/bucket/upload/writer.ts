@@ -17,7 +17,7 @@ import type { PartitionSource } from "../restore/source.ts";
 import { Tiers } from "../tiering/tiers.ts";
 import { adopt } from "../tiering/adoption.ts";
 import { Round, RoundMemory } from "./round.ts";
-import { findUnused } from "./sweep.ts";
+import { compareObjects, deleteExpired } from "./sweep.ts";
 
 /**
  * The part of `bucket.undo.ms` for which each of three steps may wait: the replacement of a wasteful pack, the next snapshot, and the
@@ -45,6 +45,8 @@ interface Session {
   sweptTo: string | null;
   /** Why the last sweep has failed, or null. */
   sweepProblem: string | null;
+  /** Those that the last sweep has found. The next manifest adds them. */
+  readonly unknownPacks: Pack[];
 }
 
 export class Writer {
@@ -59,7 +61,8 @@ export class Writer {
   #completeAt: number | null = null;
   #fencedProblem: string | null = null;
   #failures = 0;
-  readonly #damagedPacks = new Set<string>();
+  /** What the next manifest notes of packs: whether each is damaged. */
+  readonly #checkedPacks = new Map<string, boolean>();
   #hasDamagedManifests = false;
   /** The topics whose loss an operator has confirmed, each with the manifest before that loss. */
   readonly #confirmed = new Map<Uuid, number>();
@@ -114,8 +117,9 @@ export class Writer {
   }
 
   /** Uploads damaged objects again, beginning with the next round. */
-  repair({ packs, hasManifests }: Damage): void {
-    for (const name of packs) this.#damagedPacks.add(name);
+  repair({ packs, hasManifests, mendedPacks = [] }: Damage): void {
+    for (const name of mendedPacks) this.#checkedPacks.set(name, false);
+    for (const name of packs) this.#checkedPacks.set(name, true);
     this.#hasDamagedManifests ||= hasManifests;
   }
 
@@ -198,7 +202,7 @@ export class Writer {
     if (lacksTakeover) takeOver(new Draft(loaded.catalog, io.clock.wall()));
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
     const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId, writer: { term, id: this.#id } });
-    return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweptTo: null, sweepProblem: null };
+    return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweptTo: null, sweepProblem: null, unknownPacks: [] };
   }
 
   /** @throws {StepFailed} */
@@ -241,9 +245,10 @@ export class Writer {
     // After this, the metadata is at least as new as in all earlier manifests.
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
     const draft = new Draft(catalog, io.clock.wall());
-    const [damaged, confirmed] = [[...this.#damagedPacks], [...this.#confirmed]];
+    const [checked, confirmed] = [[...this.#checkedPacks], [...this.#confirmed]];
     const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
-    markDamaged(draft, damaged);
+    markDamaged(draft, checked);
+    keepUnknown(draft, session.unknownPacks.splice(0));
     for (const [topicId, sources] of this.#adoptions) adopt(draft, controller.image.topicById(topicId), sources);
     for (const { kind, metadata: { topicId }, manifestNumber } of catalog.deletions) {
       if (kind === "lost" && this.#confirmed.get(topicId) === manifestNumber) draft.add({ type: "lossConfirmed", topicId });
@@ -263,7 +268,7 @@ export class Writer {
     if (this.#context.isClosed) throw new StepFailed("The node has stopped");
     await manifests.write(draft);
     this.#completeAt = completeAt ?? this.#completeAt;
-    for (const name of damaged) this.#damagedPacks.delete(name);
+    for (const [name] of checked) this.#checkedPacks.delete(name);
     for (const [topicId] of confirmed) this.#confirmed.delete(topicId);
     for (const topicId of round.hasBacklog ? [] : givenUp) {
       const left = round.problem === null ? 0 : this.#givenUp.get(topicId)! - 1;
@@ -310,13 +315,14 @@ export class Writer {
   async #sweep(session: Session): Promise<void> {
     const { services: { io }, store, limits } = this.#context;
     try {
-      const swept = await findUnused(store, session.manifests, session.sweptTo ?? "", limits.sweptPacksMax);
+      const swept = await compareObjects(store, session.manifests, session.sweptTo ?? "", limits.sweptPacksMax);
       if (swept === null) throw new StepFailed("Another node or cluster has written to the bucket");
       this.repair(swept);
-      await store.delete(swept.unused);
+      await deleteExpired(store, session.manifests, swept.expired);
       const pauseMs = Math.min(this.#cleanupDelayMs, limits.sweepMs * Math.max(1, session.manifests.catalog.packs.size / SWEEP_PACKS));
       if (session.sweptTo === null) session.sweepsAt = io.clock.mono() + pauseMs;
-      Object.assign(session, { sweptTo: swept.lastName, sweepProblem: null });
+      Object.assign(session, { sweptTo: swept.lastName, sweepProblem: null, unknownPacks: swept.unknownPacks });
+      if (session.manifests.catalog.expiredPacks.size > 0) session.sweepsAt = io.clock.mono();
       if (swept.lastName === null) session.memory.comparedIn.clear(); // Forgets deleted topics.
     } catch (error) {
       if (error instanceof StepFailed) throw error;
@@ -334,6 +340,7 @@ export class Writer {
       counts: catalog === undefined ? null : {
         lackingTopicCount: this.#lacking.size,
         damagedObjectCount: [...catalog.packs.values()].filter(isLeft).length,
+        strayObjectCount: [...catalog.packs.values()].filter(({ unknown }) => unknown === "stray").length,
         lostTopicCount: new Set([
           ...this.#lacking,
           ...catalog.deletions.flatMap(({ kind, metadata }) => kind === "lost" ? [metadata.topicId] : []),
@@ -343,12 +350,25 @@ export class Writer {
   }
 }
 
-function markDamaged(draft: Draft, names: readonly string[]): void {
-  for (const name of names) {
-    const pack = draft.catalog.packs.get(name);
-    if (pack === undefined || pack.isDamaged) continue;
+function markDamaged(draft: Draft, checked: readonly (readonly [name: string, isDamaged: boolean])[]): void {
+  for (const [name, isDamaged] of checked) {
+    if (!draft.catalog.packs.has(name)) continue;
+    const { isDamaged: wasDamaged = false, ...pack } = draft.catalog.packs.get(name)!;
+    if (isDamaged === wasDamaged) continue;
     const event = pack.retiredIn === undefined ? "Its records are uploaded again" : "Some deletions can no longer be undone";
-    log("warn", `An object in the bucket is damaged or missing. ${event}`, { key: packKey(name) });
-    draft.add({ type: "pack", pack: { ...pack, isDamaged: true } });
+    if (isDamaged) log("warn", `An object in the bucket is damaged or missing. ${event}`, { key: packKey(name) });
+    draft.add({ type: "pack", pack: { ...pack, ...isDamaged && { isDamaged } } });
   }
+}
+
+/** A pack without chunks is retired at once, so its undo time begins. */
+function keepUnknown(draft: Draft, packs: readonly Pack[]): void {
+  for (const pack of packs) draft.add({ type: "pack", pack });
+  const keys = packs.filter(({ unknown }) => unknown === "stray").map(({ name }) => packKey(name));
+  if (keys.length === 0) return;
+  log("warn", "The bucket has objects without a manifest. They stay for bucket.undo.ms", {
+    count: keys.length,
+    first: keys[0],
+    last: keys.at(-1),
+  });
 }

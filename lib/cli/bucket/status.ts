@@ -50,7 +50,7 @@ export const status = command({
 });
 
 function healthFields({ health, undoMs, verification, lackingTopics = [] }: Status): Fields {
-  const { url, state, ageMs, lagMs, problem, damagedObjectCount, lackingTopicCount = 0 } = health;
+  const { url, state, ageMs, lagMs, problem, damagedObjectCount, lackingTopicCount = 0, strayObjectCount = 0 } = health;
   const lostTopicCount = health.lostTopicCount - lackingTopicCount;
   const fields: Fields = [
     ["Bucket", url],
@@ -59,6 +59,7 @@ function healthFields({ health, undoMs, verification, lackingTopics = [] }: Stat
     ["Problem", problem],
     ["Records missing", lackingTopics.length === 0 ? null : `in ${lackingTopics.join(", ")}. ${LACKING_ADVICE}`],
     ["Damaged", damagedObjectCount === 0 ? null : `${counted(damagedObjectCount, "object")}, not replaced yet`],
+    ["Unknown", strayObjectCount === 0 ? null : `${counted(strayObjectCount, "object")} without a manifest. Run "barnabas doctor"`],
     [
       "Deletions stay",
       state !== "copying"

@@ -177,7 +177,7 @@ export class BucketRun {
       pageObjects: Math.max(1, this.#knob("pageObjects")),
       hangMsMax: this.#is("hangs") ? Infinity : 3_000,
       lateMsMax: this.#knob("lateMs"),
-      ...Object.fromEntries(["busyShare", "lostShare", "lateShare"].map((name) => [name, this.#knob(name)])),
+      ...Object.fromEntries(["busyShare", "lostShare", "lateShare", "wrongShare"].map((name) => [name, this.#knob(name)])),
     });
     for (let count = this.#knob("outages"); count > 0; count--) {
       const [kind, lastsMs] = [draws.pick(["silent", "down", "denied", "readOnly"] as const), draws.skewed(100, 5_000)];

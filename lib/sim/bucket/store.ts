@@ -18,6 +18,8 @@ export interface StoreBehavior {
   /** Share of the writes and deletions that fail for the caller, and take effect up to `lateMsMax` after they were sent. */
   lateShare: number;
   lateMsMax: number;
+  /** Share of the reads that get a false 404 or wrong bytes, and of the objects that a listing leaves out. Each happens once for an object. */
+  wrongShare: number;
   /** The connection of a request without a reply is reset within this time. With Infinity, the caller waits until its deadline. */
   hangMsMax: number;
 }
@@ -37,7 +39,7 @@ interface Sender {
   readonly name: string;
 }
 
-const NO_FAULTS = { busyShare: 0, lostShare: 0, lateShare: 0 };
+const NO_FAULTS = { busyShare: 0, lostShare: 0, lateShare: 0, wrongShare: 0 };
 const KEY = /^[\w.-]+(?:\/[\w.-]+)*$/;
 const STORES = new WeakMap<World, Map<string, SimStore>>();
 
@@ -54,6 +56,8 @@ export class SimStore {
   version = 0;
   /** The former content of the damaged objects. */
   readonly #originals = new Map<string, Uint8Array>();
+  /** The operations and keys that have had a wrong reply. */
+  readonly #wronged = new Set<string>();
   readonly #world: World;
   readonly #draws: Draws;
   #outages: { readonly kind: Outage; readonly until: number; readonly machine: string | null }[] = [];
@@ -133,8 +137,15 @@ export class SimStore {
           return true;
         }),
       get: (key, deadline, range) =>
-        call("get", key, deadline, () => objects.get(key)?.slice(range?.position, range && range.position + range.bytes) ?? null),
-      list: (prefix, after, deadline) => call("list", prefix, deadline, () => pageOf(objects, prefix, after, this.behavior.pageObjects)),
+        call("get", key, deadline, () => {
+          const bytes = objects.get(key)?.slice(range?.position, range && range.position + range.bytes) ?? null;
+          return bytes !== null && this.#isWrong("get", key) ? this.#draws.pick([null, bytes.subarray(1), bytes.toReversed()]) : bytes;
+        }),
+      list: (prefix, after, deadline) =>
+        call("list", prefix, deadline, () => {
+          const page = pageOf(objects, prefix, after, this.behavior.pageObjects);
+          return { ...page, objects: page.objects.filter(({ key }) => !this.#isWrong("list", key)) };
+        }),
       delete: async (keys, deadline) => {
         // The keys of one call disappear independently of each other.
         await Promise.all(
@@ -147,6 +158,13 @@ export class SimStore {
         );
       },
     };
+  }
+
+  #isWrong(op: "get" | "list", key: string): boolean {
+    const { wrongShare } = this.behavior;
+    const isWrong = wrongShare > 0 && !this.#wronged.has(`${op} ${key}`) && this.#draws.chance(wrongShare);
+    if (isWrong) this.#wronged.add(`${op} ${key}`);
+    return isWrong;
   }
 
   #split(keys: readonly string[]): readonly (readonly string[])[] {

@@ -34,7 +34,8 @@ export const bucketTier: Tier = {
     ];
     const knobs: Record<string, number> = { ...base.knobs, ...drawSettings(draws) };
     if (knobs["net.lossShare"]! > LOSS_SHARE_MAX) knobs["net.lossShare"] = LOSS_SHARE_MAX;
-    return { tier: "bucket", seed, horizonMs, nodes, knobs: without(knobs, UNSUITABLE), workloads: [own, ...others], faults };
+    const workloads = [{ ...own, knobs: { ...own.knobs, ...drawAbsences(new Draws(seed, "plan/bucket/absences")) } }, ...others];
+    return { tier: "bucket", seed, horizonMs, nodes, knobs: without(knobs, UNSUITABLE), workloads, faults };
   },
 
   run: (plan, trace = false) => new BucketRun(plan, trace).run(),
@@ -73,6 +74,8 @@ function drawSettings(draws: Draws): Knobs {
     "log.cleaner.min.cleanable.ratio": 0.01,
   };
 }
+
+const drawAbsences = (draws: Draws): Knobs => ({ wrongShare: draws.chance(0.4) ? draws.skewed(0.05, 0.8) : 0 });
 
 function drawWorkload(draws: Draws, isFragile: boolean, hasExactClocks: boolean): WorkloadPlan {
   const flag = (chance: number) => draws.chance(chance) ? 1 : 0;

@@ -36,7 +36,20 @@ export const PLANTED: readonly PlantedBug[] = [
     150,
   ),
   planted("deleted records stay in shared packs", "upload/plan.ts", "isDamaged || wastefulSinceMs + delayMs <= nowMs", "isDamaged", 40),
-  planted("the sweep leaves orphans", "upload/sweep.ts", "manifestOfPack(name) <= lastNumber", "manifestOfPack(name) === lastNumber", 40),
+  planted(
+    "one wrong reply counts as damage",
+    "objects/store.ts",
+    "if (isGood(result)) return result;",
+    "if (pauseMs > 0) return result;",
+    60,
+  ),
+  planted(
+    "the sweep leaves orphans",
+    "upload/sweep.ts",
+    "manifestOfPack(name) !== lastNumber + 1",
+    "manifestOfPack(name) === lastNumber",
+    40,
+  ),
   planted(
     "deletions expire before the undo time",
     "upload/writer.ts",

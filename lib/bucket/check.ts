@@ -1,9 +1,11 @@
 /** Decides at the start of a node whether its cluster may use the bucket, and begins a restore. */
+import { ZERO_UUID } from "../protocol/mod.ts";
 import { hasTieredPartitions, refusalBelowLevel, VERSION_LEVELS } from "../state/mod.ts";
 import { type Context, log } from "./context.ts";
 import { BucketUnusable, problemOf } from "./errors.ts";
+import { fenceReasonOf } from "./lineage/standing.ts";
 import { latestHeader } from "./objects/load.ts";
-import { newOwnerId } from "./upload/writer.ts";
+import { newBucket } from "./upload/writer.ts";
 
 const METADATA_MS = 60_000;
 
@@ -14,7 +16,7 @@ const METADATA_MS = 60_000;
 export async function checkAtStart(context: Context): Promise<void> {
   const { services: { io, controller, settings }, store } = context;
   if (controller.image.bucket?.url !== store.url) await checkNewBucket(context);
-  else if (!controller.image.bucket.isReadOnly) {
+  else if (!controller.image.bucket.isReadOnly && !settings.bucketRestoreCopy) {
     void probeUnlessFenced(context).catch((error) => {
       if (!context.isClosed) log("error", "Cannot use the bucket", { cause: problemOf(io, error) });
     });
@@ -26,14 +28,13 @@ export async function checkAtStart(context: Context): Promise<void> {
       `Cannot take over "${store.url}": this cluster was made with --restore-copy, and may lack later changes. Use --restore on empty disks`,
     );
   }
-  if (settings.bucketRestoreCopy && !bucket.isReadOnly) {
-    throw new BucketUnusable(`Cannot use --restore-copy: this cluster writes to "${store.url}". Make the copy on empty disks`);
-  }
 }
 
-async function probeUnlessFenced({ services, store }: Context): Promise<void> {
+async function probeUnlessFenced({ services: { io, controller }, store }: Context): Promise<void> {
   const latest = await latestHeader(store, await store.listManifests());
-  if (latest === null || latest.ownerId === services.controller.image.bucket?.ownerId) await store.probe();
+  await controller.catchUp(io.deadlines.in("bucket.metadata", METADATA_MS));
+  const reader = { bucket: controller.image.bucket, term: Infinity, id: ZERO_UUID };
+  if (latest === null || fenceReasonOf(latest, reader) === null) await store.probe();
 }
 
 async function checkNewBucket(context: Context): Promise<void> {
@@ -52,7 +53,7 @@ async function checkNewBucket(context: Context): Promise<void> {
   if (tiered !== undefined) {
     throw new BucketUnusable(
       `Cannot use "${url}": old records of "${tiered.name}" are only in "${expected!.url}". Copy all objects from there first, or start ` +
-        "with that bucket and turn tiered storage off",
+        `with "--bucket ${expected!.url} --restore-copy", which only reads them`,
     );
   }
   if (!restores && !isForeign) return await store.probe();
@@ -61,8 +62,8 @@ async function checkNewBucket(context: Context): Promise<void> {
   if (!restores) {
     const whose = latest === null ? "another cluster" : `cluster ${latest.clusterId}, from ${new Date(latest.atMs).toISOString()}`;
     const choices =
-      "To restore that cluster here, add --restore (this fences it if it still runs), or --restore-copy to leave the bucket " +
-      "untouched. To begin an empty cluster, give --bucket another prefix";
+      "To begin an empty cluster, give --bucket another prefix. To get a copy of that cluster, add --restore-copy, which only reads the " +
+      "bucket. If that cluster is lost, and this one replaces it, add --restore instead";
     throw new BucketUnusable(
       `Cannot use "${url}": it has a copy of ${whose}${image.topics.size > 0 ? `, and ${notEmpty}` : `. ${choices}`}`,
     );
@@ -72,7 +73,7 @@ async function checkNewBucket(context: Context): Promise<void> {
   if (tooOld !== null) throw new BucketUnusable(tooOld.message);
   const isReadOnly = settings.bucketRestoreCopy;
   if (!isReadOnly && image.topics.size === 0) await store.probe();
-  const next = { url, ownerId: newOwnerId(context), isReadOnly, isRestoring: true, restoredManifest: 0, neededManifest: 0 };
+  const next = { ...newBucket(context), isReadOnly, isRestoring: true };
   await controller.changeBucket({ kind: "changeBucket", expected, next }, io.deadlines.in("bucket.metadata", METADATA_MS));
   if (controller.image.bucket?.url !== url) throw new BucketUnusable(`Cannot restore "${url}": ${notEmpty}`);
 }

@@ -2,7 +2,7 @@
 import type { Uuid } from "../protocol/mod.ts";
 import type { UploadedLog } from "../replication/types.ts";
 import type { Anchor, Chunk, ChunkSummary, IndexedChunk, Pack, PartitionKey, RestoredEnds } from "./catalog/types.ts";
-import type { BucketHealth, BucketStatus, TopicToRestore, Verification } from "./types.ts";
+import type { BucketHealth, BucketStatus, FenceReason, TopicToRestore, Verification } from "./types.ts";
 
 /** The state of a log on its leader, which knows its high watermark. */
 export interface LogState extends PartitionKey {
@@ -113,6 +113,7 @@ export interface Report {
   /** Null if the controller cannot read the bucket. */
   readonly counts: Pick<BucketHealth, "damagedObjectCount" | "lostTopicCount" | "lackingTopicCount" | "strayObjectCount"> | null;
   readonly isFenced: boolean;
+  readonly fenceReason?: FenceReason;
   /** Null if the controller has seen no complete copy. */
   readonly ageMs: number | null;
 }
@@ -145,6 +146,7 @@ export interface Operations {
   verify(request: null): Promise<Verification>;
   restoreTopic(request: TopicToRestore): Promise<null>;
   confirm(request: { readonly topic: string | null }): Promise<null>;
+  takeOver(request: null): Promise<null>;
 }
 
 export type RequestOf<Name extends keyof Operations> = Parameters<Operations[Name]>[0];

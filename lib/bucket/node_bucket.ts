@@ -30,7 +30,7 @@ const HURRY_MS = 250;
 const MESSAGE = { name: "PeerBucket", apiKey: 10_200, request: { url: string, name: string, json: bytes }, result: { json: bytes } };
 const NO_REPORT = "The controller does not report on the bucket. Check that all nodes have the same --bucket, and that a majority runs";
 
-const isOfOperator = (name: keyof Operations): boolean => name === "restoreTopic" || name === "confirm";
+const isOfOperator = (name: keyof Operations): boolean => name === "restoreTopic" || name === "confirm" || name === "takeOver";
 
 export class NodeBucket implements Bucket, Context {
   readonly services: Services;
@@ -87,6 +87,7 @@ export class NodeBucket implements Bucket, Context {
       verify: () => Promise.resolve(operator.verify()),
       restoreTopic: (topic) => operator.restoreTopic(topic).then(() => null),
       confirm: ({ topic }) => operator.confirm(topic).then(() => null),
+      takeOver: () => operator.takeOver().then(() => null),
     };
     const operation = nodeOperation(services, MESSAGE, async ({ url, name, json }) => {
       if (url !== this.store.url) {
@@ -113,7 +114,7 @@ export class NodeBucket implements Bucket, Context {
   get health(): BucketHealth {
     const { io, settings: { bucketLagMs: lagMs }, controller: { image } } = this.services;
     const { url } = this.store;
-    const { isFenced, problem, counts } = this.#report;
+    const { isFenced, fenceReason, problem, counts } = this.#report;
     const bucket = image.bucket?.url === url ? image.bucket : null;
     const state = bucket?.isRestoring ? "restoring" : bucket?.isReadOnly ? "read-only" : isFenced ? "fenced" : "copying";
     const [now, writes] = [io.clock.mono(), state === "copying" || state === "fenced"];
@@ -122,6 +123,7 @@ export class NodeBucket implements Bucket, Context {
     return {
       url,
       state,
+      ...state === "fenced" && fenceReason !== undefined && { fenceReason },
       ageMs: writes ? Math.ceil(now - (this.#completeAt ?? this.#startedAt)) : 0,
       lagMs,
       problem: problem ?? (!isSilent ? null : isController(this) ? "The bucket or a node responds slowly" : NO_REPORT),
@@ -142,6 +144,9 @@ export class NodeBucket implements Bucket, Context {
   }
   confirm(topic: string | null, deadline: Deadline) {
     return this.#atController("confirm", { topic }, deadline);
+  }
+  takeOver(deadline: Deadline) {
+    return this.#atController("takeOver", null, deadline);
   }
 
   /** Gives an operator time to correct the settings of this start (decision 68). Meanwhile the controller warns of what will expire. */

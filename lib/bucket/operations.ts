@@ -123,8 +123,33 @@ export class OperatorRequests {
     if (lost.length + lacking.length === 0) return;
     for (const { topicId } of lacking) this.#writer.giveUp(topicId);
     for (const { metadata, manifestNumber } of lost) this.#writer.confirmLoss(metadata.topicId, manifestNumber);
-    if (await this.#nextRound() && losses()?.every((one) => !lost.includes(one))) return;
+    const isGivenUp = () => lost.length === 0 && lacking.every(({ topicId }) => !this.#writer.lacking.has(topicId));
+    if (await this.#nextRound() && (losses()?.every((one) => !lost.includes(one)) ?? isGivenUp())) return;
     throw new Refused(refused("REQUEST_TIMED_OUT", 'The bucket has not stored the confirmation yet. Check "barnabas bucket status" later'));
+  }
+
+  /** @throws {Refused} */
+  async takeOver(): Promise<void> {
+    this.#refuseTakeover();
+    const deadline = this.#context.services.io.deadlines.in("bucket.round", ROUND_MS);
+    this.#writer.takeOver();
+    while (this.#writer.isTakingOver && !this.#context.isClosed && await this.#writer.loop.wakeUntil(deadline));
+    this.#refuseTakeover();
+    const { problem, url } = this.#health();
+    if (!this.#writer.isTakingOver && this.#writer.manifests !== null) return;
+    const why = this.#writer.isTakingOver ? 'it takes longer, and continues. Check "barnabas bucket status" later' : problem;
+    throw new Refused(refused("REQUEST_TIMED_OUT", `Cannot take over "${url}" yet: ${why ?? "the controller has changed"}`));
+  }
+
+  #refuseTakeover(): void {
+    const { state, fenceReason, url } = this.#health();
+    const cannot = `Cannot take over "${url}"`;
+    if (fenceReason === "foreign") {
+      throw invalid(`${cannot}: it has the copy of an unrelated cluster. Correct the address, or use an empty prefix`);
+    }
+    if (fenceReason === "copy-flag") throw invalid(`${cannot}: the controller has --restore-copy. Restart the nodes without that flag`);
+    if (state === "read-only") throw invalid(`${cannot}: this cluster was made with --restore-copy. Use --restore on empty disks`);
+    if (state === "restoring") throw invalid(`${cannot}: this cluster is being restored, which does that by itself`);
   }
 
   /** Returns false if the round takes too long. */

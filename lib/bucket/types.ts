@@ -2,6 +2,15 @@
 import type { Deadline } from "../io/mod.ts";
 import type { Row } from "../state/mod.ts";
 
+/**
+ * Why a cluster leaves its bucket untouched:
+ * - `foreign`: the URL leads to the copy of an unrelated cluster.
+ * - `taken-over`: another cluster was restored from it, or has taken it back.
+ * - `ahead`: it has manifests of this cluster that these disks do not know. They are old, or a copy of them has written.
+ * - `copy-flag`: the controller has `--restore-copy`, although these disks have written to the bucket.
+ */
+export type FenceReason = "foreign" | "taken-over" | "ahead" | "copy-flag";
+
 /** The state of the copy, as one node knows it without asking another. */
 export interface BucketHealth {
   readonly url: string;
@@ -9,9 +18,11 @@ export interface BucketHealth {
    * - `copying`: the cluster writes to the bucket, or tries to.
    * - `restoring`: the whole cluster is being restored.
    * - `read-only`: the cluster was restored with `--restore-copy`, and never writes.
-   * - `fenced`: another cluster has taken the bucket over.
+   * - `fenced`: the cluster leaves the bucket untouched, for `fenceReason`.
    */
   readonly state: "copying" | "restoring" | "read-only" | "fenced";
+  /** Older versions leave it out. */
+  readonly fenceReason?: FenceReason;
   /** The bucket has all changes that are older than this. If this node has never seen a complete copy, the time since its start. */
   readonly ageMs: number;
   /** The value of `bucket.lag.ms`. */
@@ -141,4 +152,6 @@ export interface Bucket {
    * @param topic null for all.
    */
   confirm(topic: string | null, deadline: Deadline): Promise<Row<null>>;
+  /** Lets a fenced cluster write to the bucket again, and so fences the other one. Its records stay in the bucket as `lost` ones. */
+  takeOver(deadline: Deadline): Promise<Row<null>>;
 }

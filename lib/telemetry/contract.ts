@@ -433,7 +433,7 @@ export const METRICS = {
     "0 or 1",
     "Whether the bucket has this state: copying, restoring, read_only or fenced",
     ["state"],
-    '`barnabas_bucket_state{state="fenced"} == 1`: another cluster has taken the bucket over',
+    '`barnabas_bucket_state{state="fenced"} == 1`: the bucket belongs to another cluster, or is newer than the disks',
   ),
   bucketDamaged: gauge(
     "bucket_damaged_objects",

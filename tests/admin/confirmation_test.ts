@@ -69,8 +69,8 @@ const LOSSES: Readonly<Record<string, Case>> = {
   deleteAcls: ["DELETE /acls?principal=User:bob", undefined, 'Deletes 1 ACL: allow User:bob to read topic "tea"'],
   removeNodes: ["POST /removals", { nodes: [3] }, "Removes node 3 for good"],
 };
-/** `history_test.ts` has a hanging transaction, `queues_test.ts` a compacted queue, `tests/cli/bucket_test.ts` a bucket, and `tests/node/set_aside_test.ts` lost records. */
-const TESTED_ELSEWHERE = ["abortHangingTransaction", "redriveDeadLetters", "confirmBucket", "deleteSetAside"];
+/** `history_test.ts` has a hanging transaction, `queues_test.ts` a compacted queue, `tests/cli/bucket_test.ts` and `tests/bucket/mistakes_test.ts` a bucket, and `tests/node/set_aside_test.ts` lost records. */
+const TESTED_ELSEWHERE = ["abortHangingTransaction", "redriveDeadLetters", "confirmBucket", "takeOverBucket", "deleteSetAside"];
 
 let cluster: TestCluster;
 let producer: Producer;

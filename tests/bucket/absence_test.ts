@@ -2,8 +2,19 @@
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
-import type { TestCluster } from "../support/cluster.ts";
-import { adminOf, bucketOf, copyAll, deadlineOf, destroy, read, restoreTopic, useBuckets, verify, writeRounds } from "./clusters.ts";
+import {
+  adminOf,
+  bucketOf,
+  copyAll,
+  deadlineOf,
+  destroy,
+  passHours,
+  read,
+  restoreTopic,
+  useBuckets,
+  verify,
+  writeRounds,
+} from "./clusters.ts";
 import { startTiered } from "./tiered_topic.ts";
 
 const newBucket = useBuckets();
@@ -11,14 +22,6 @@ const topicsOf = (...names: string[]) => names.map((name) => ({ name, partitions
 const sweeping = { topics: topicsOf("orders"), tuningOf: () => ({ bucket: { sweepMs: 0 } }) };
 
 afterEach(() => mock.restore());
-
-let passedHours = 0;
-async function passHours(cluster: TestCluster, hours: number): Promise<void> {
-  for (let count = 0; count < hours; count++) {
-    cluster.setClockAhead(1, ++passedHours * 3_600_000);
-    await copyAll(cluster);
-  }
-}
 
 const { get, list } = DirectoryStore.prototype;
 

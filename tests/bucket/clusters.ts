@@ -62,6 +62,19 @@ export async function copyAll(cluster: TestCluster, isDone: () => boolean | Prom
   for (let count = 0; !(await round(cluster) && await isDone()); count++) expect(count).toBeLessThan(ROUNDS_MAX);
 }
 
+/** Lets time pass for a single node, with a round after each hour. */
+export async function passHours(cluster: TestCluster, hours: number): Promise<void> {
+  for (let count = 0; count < hours; count++) {
+    await cluster.passTime(3_600_000);
+    await copyAll(cluster);
+  }
+}
+
+/** Lets a fenced cluster write to the bucket again. */
+export async function takeOver(cluster: TestCluster): Promise<void> {
+  valueOf(await bucketOf(cluster).takeOver(deadlineOf(cluster)));
+}
+
 export function destroy(cluster: TestCluster): void {
   for (const id of cluster.ids) cluster.kill(id);
 }

@@ -96,7 +96,7 @@ test("an empty node refuses a bucket with data, and explains the choices", async
   await expect(bucket.restore()).rejects.toThrow("it has no copy of a cluster");
   await using old = await bucket.start();
   await copyAll(old);
-  await expect(bucket.start()).rejects.toThrow(/add --restore .* or --restore-copy .* another prefix/);
+  await expect(bucket.start()).rejects.toThrow(/another prefix.* add --restore-copy.* add --restore instead/);
 });
 
 test("a cluster with topics is not restored", async () => {

@@ -27,10 +27,12 @@ import {
   copyAll,
   deadlineOf,
   destroy,
+  passHours,
   read,
   restoreTopic,
   round,
   statusOf,
+  takeOver,
   type TestBucket,
   useBuckets,
   valueOf,
@@ -87,14 +89,6 @@ async function writeAt({ bootstrapServers }: TestCluster, ...timestamps: readonl
 
 const readAt = (cluster: TestCluster, fetchOffset: number) =>
   leaderOf(cluster).read({ fetchOffset, maxBytes: 1_000, atLeastOne: true, reader: "consumer" }, deadlineOf(cluster));
-
-/** Moves the clock of the only node, with rounds in between. */
-async function passHours(cluster: TestCluster, from: number, to: number): Promise<void> {
-  for (let hours = from + 1; hours <= to; hours++) {
-    cluster.setClockAhead(1, hours * HOUR_MS);
-    await copyAll(cluster);
-  }
-}
 
 /** Starts the stopped node 1 with an empty disk. */
 async function returnAsNewLeader(cluster: TestCluster): Promise<void> {
@@ -468,6 +462,7 @@ test("a single node with an old copy of its disk keeps the records that had left
   putBack();
   await cluster.start(1);
   await write(cluster, "orders", "c", "d");
+  await takeOver(cluster);
   await evictAll(cluster);
   expect(await read(cluster, "orders")).toEqual(numbered(["a", "b", "c", "d"]));
   await restoreTopic(cluster, { topic: "orders", as: "before" });
@@ -496,7 +491,7 @@ test("expired records leave the bucket, also from a chunk that has newer ones (K
   const [old, recent] = [Date.now() - 12 * HOUR_MS, Date.now()];
   await writeAt(cluster, old, recent);
   await copyAll(cluster, () => leaderOf(cluster).logStartOffset === 1);
-  await passHours(cluster, 0, 5);
+  await passHours(cluster, 5);
   expect([bucket.has(`at ${old}.`), bucket.has(`at ${recent}.`)]).toEqual([false, true]);
   expect(await read(cluster, "orders")).toEqual([`1:at ${recent}.`]);
 });
@@ -505,7 +500,8 @@ test("a jump of the clock expires nothing", async () => {
   await using cluster = await start(newBucket(), { "retention.ms": `${HOUR_MS}` });
   await write(cluster, "orders", "a");
   await evictAll(cluster);
-  await passHours(cluster, 5, 6);
+  cluster.setClockAhead(1, 6 * HOUR_MS);
+  await copyAll(cluster);
   await copyAll(cluster);
   expect(leaderOf(cluster).logStartOffset).toBe(0);
 });
@@ -518,7 +514,7 @@ test("small chunks are merged after they have left the disk, so that a reader ne
     await write(cluster, "orders", value);
     await evictAll(cluster);
   }
-  await passHours(cluster, 0, 4);
+  await passHours(cluster, 4);
   await cluster.stop(1);
   await cluster.start(1);
   await copyAll(cluster);
@@ -627,7 +623,7 @@ test("a restored cluster that misses all its manifests waits for them, and keeps
   const putBack = remove(bucket.files("manifests").slice(oldCount));
   await cluster.start(1);
   await round(cluster);
-  expect(bucketOf(cluster).health.problem).toContain("All manifests of this cluster");
+  expect(bucketOf(cluster).health.problem).toContain("all manifests of this cluster are missing");
   putBack();
   await copyAll(cluster);
   expect(await read(cluster, "orders")).toEqual(["0:a"]);
@@ -685,7 +681,7 @@ test("a restore and an undo download no records of a tiered topic", async () => 
   expect(await read(cluster, "orders")).toEqual(["1:a", "2:b"]);
   await using admin = await adminOf(cluster);
   await admin.deleteTopics(["orders"]);
-  await passHours(cluster, 0, 5);
+  await passHours(cluster, 5);
   expect(await read(cluster, "all")).toEqual(numbered(["deleted", "a", "b"]));
 });
 
@@ -722,7 +718,7 @@ test("a copy reads the history of the original, follows its merges and deletions
   await using admin = await adminOf(cluster);
   await admin.deleteRecords([{ ...ORDERS, offset: 1 }]);
   await write(cluster, "orders", "later");
-  await passHours(cluster, 0, 5);
+  await passHours(cluster, 5);
   const manifests = bucket.files("manifests");
   await round(copy);
   expect(leaderOf(copy).totalBytes).toBeGreaterThan(leaderOf(copy).sizeBytes);

@@ -5,16 +5,17 @@ import { callUntil } from "../../lib/broker/mod.ts";
 import { Producer } from "../../lib/connect.ts";
 import { DeadlineExceeded } from "../../lib/io/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
-import type { TestCluster } from "../support/cluster.ts";
 import {
   adminOf,
   bucketOf,
   copyAll,
   deadlineOf,
+  passHours,
   read,
   restoreTopic,
   round,
   statusOf,
+  takeOver,
   useBuckets,
   valueOf,
   verify,
@@ -25,22 +26,14 @@ const newBucket = useBuckets();
 const topicsOf = (...names: string[]) => ({ topics: names.map((name) => ({ name, partitions: 1, configs: new Map() })) });
 const HOUR_MS = 3_600_000;
 
-/** Moves the clock of the only node, with rounds in between. */
-async function passHours(cluster: TestCluster, from: number, to: number): Promise<void> {
-  for (let hours = from + 1; hours <= to; hours++) {
-    cluster.setClockAhead(1, hours * HOUR_MS);
-    await copyAll(cluster);
-  }
-}
-
-test("a round needs two requests for any number of partitions, and none if nothing has changed", async () => {
+test("a round needs three requests for any number of partitions, and none if nothing has changed", async () => {
   await using cluster = await newBucket().start({}, { topics: [{ name: "orders", partitions: 200, configs: new Map() }] });
   await copyAll(cluster);
   await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
   await Promise.all(Array.from({ length: 200 }, (_, partition) => producer.send({ topic: "orders", partition, value: "a" })));
   const before = bucketOf(cluster).stats.requests;
   for (let count = 0; count < 3; count++) await copyAll(cluster);
-  expect(bucketOf(cluster).stats.requests - before).toBe(2);
+  expect(bucketOf(cluster).stats.requests - before).toBe(3);
 });
 
 test("the copy is not complete while records wait for an open transaction", async () => {
@@ -141,7 +134,7 @@ test("a deleted topic and deleted records can be restored for a day, and are gon
   await admin.deleteRecords(["orders", "users"].map((topic) => ({ topic, partition: 0, offset: 1 })));
   await copyAll(cluster);
   await admin.deleteTopics(["users"]);
-  await passHours(cluster, 0, 23);
+  await passHours(cluster, 23);
 
   const refusal = await bucketOf(cluster).restoreTopic(
     { topic: "orders", as: "orders", topicId: null, withDeletedRecords: true },
@@ -154,7 +147,7 @@ test("a deleted topic and deleted records can be restored for a day, and are gon
   expect(await read(cluster, "users")).toEqual(["1:second user"]);
   await admin.deleteTopics(["all-orders", "users"]);
 
-  await passHours(cluster, 23, 23 + 30);
+  await passHours(cluster, 30);
   expect((await statusOf(cluster)).contents).toMatchObject({ deletions: [], objectCount: 1 });
   expect(bucket.files("packs")).toHaveLength(1);
   expect([bucket.has("secret"), bucket.has("second user"), bucket.has("kept")]).toEqual([false, false, true]);
@@ -178,7 +171,8 @@ test.each([[["x"]], [["x", "y"]], [["x", "y", "z"]]])(
     await write(cluster, "orders", ...values);
     await cluster.stop(1);
     await cluster.start(1);
-    await passHours(cluster, 0, 30);
+    await takeOver(cluster);
+    await passHours(cluster, 30);
 
     expect(bucketOf(cluster).health.lostTopicCount).toBe(1);
     await using copy = await bucket.copy();
@@ -188,7 +182,7 @@ test.each([[["x"]], [["x", "y"]], [["x", "y", "z"]]])(
     await using admin = await adminOf(cluster);
     await admin.deleteTopics(["found"]);
     valueOf(await bucketOf(cluster).confirm("orders", deadlineOf(cluster)));
-    await passHours(cluster, 30, 60);
+    await passHours(cluster, 30);
     expect(bucket.has("lost")).toBe(false);
   },
 );
@@ -200,7 +194,7 @@ test("small chunks are merged", async () => {
     await write(cluster, "orders", value);
     await copyAll(cluster);
   }
-  await passHours(cluster, 0, 28);
+  await passHours(cluster, 28);
   expect(bucket.files("packs")).toHaveLength(1);
   await using copy = await bucket.copy();
   expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d", "4:e"]);
@@ -252,6 +246,7 @@ test("after the confirmation of a loss, an undo finds the records that were writ
   putBack();
   await cluster.start(1);
   await write(cluster, "orders", "a", "b");
+  await takeOver(cluster);
   await copyAll(cluster);
   valueOf(await bucketOf(cluster).confirm("orders", deadlineOf(cluster)));
   await using admin = await adminOf(cluster);
@@ -270,6 +265,7 @@ test("an undo finds the records of a second loss, although the bucket still has 
     await cluster.stop(1);
     putBack();
     await cluster.start(1);
+    await takeOver(cluster);
     await copyAll(cluster);
     await restoreTopic(cluster, { topic: "orders", as: value });
     expect(await read(cluster, value)).toEqual([`0:${value}`]);
@@ -284,13 +280,14 @@ test("after a restore with a shorter bucket.undo.ms, older deletions can be undo
   await copyAll(old);
   await using admin = await adminOf(old);
   await admin.deleteTopics(["orders"]);
-  await passHours(old, 0, 8);
+  await passHours(old, 8);
   await old.stop(1);
   await using cluster = await bucket.restore();
-  await passHours(cluster, 48, 50);
+  cluster.setClockAhead(1, 48 * HOUR_MS);
+  await passHours(cluster, 23);
   expect((await statusOf(cluster)).contents!.deletions).toMatchObject([{ topic: "orders" }]);
   expect(bucket.has("secret")).toBe(true);
-  await passHours(cluster, 72, 74);
+  await passHours(cluster, 4);
   expect(bucket.has("secret")).toBe(false);
 });
 

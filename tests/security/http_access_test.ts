@@ -52,6 +52,7 @@ const RULES: Readonly<Record<string, readonly [request: string, needs: readonly 
   getBucket: ["GET /v1/bucket", [ofCluster("describe")]],
   verifyBucket: ["POST /v1/bucket/verify", [ofCluster("alter")], undefined, 202],
   restoreFromBucket: ["POST /v1/bucket/restores", [ofCluster("alter"), ofTopic("read", "none"), ofTopic("create", "d")], RESTORE, 404],
+  takeOverBucket: ["POST /v1/bucket/takeover?confirm=true", [ofCluster("alter")]],
   confirmBucket: ["POST /v1/bucket/confirm", [ofCluster("alter")], {}],
   getBalance: ["GET /v1/balance", [ofCluster("describe")]],
   balance: ["POST /v1/balance", [ofCluster("alter")]],

@@ -19,6 +19,8 @@ import { SteadyClock } from "./steady_clock.ts";
 
 export const DIRECTORY = "memory";
 const DISK_BYTES = 1 << 30;
+/** After a pause of the process, its deadlines wait for this time (`lib/io/wheel.ts`). */
+const AFTER_PAUSE_MS = 250;
 
 export { peerAddressOf };
 
@@ -238,6 +240,15 @@ export class TestCluster implements AsyncDisposable {
   /** Makes the wall clock of a node wrong. */
   setClockAhead(id: number, ms: number): void {
     this.#members.get(id)!.clockAheadMs = ms;
+  }
+
+  /** Moves the wall clocks and the monotonic clocks of all nodes, as if this time had passed. */
+  async passTime(ms: number): Promise<void> {
+    for (const stepMs of [ms - AFTER_PAUSE_MS, AFTER_PAUSE_MS]) {
+      this.#clock.skip(stepMs);
+      for (const member of this.#members.values()) member.clockAheadMs += stepMs;
+      await new Promise<void>((resolve) => this.#clock.after(0, resolve));
+    }
   }
 
   /** Waits until the metadata of every running node fulfils the condition. */

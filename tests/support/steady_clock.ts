@@ -16,6 +16,8 @@ export class SteadyClock implements Clock, Disposable {
   #checkedAt = performance.now();
   #cpuMs = cpuMs();
   #stalledMs = 0;
+  /** For each timer, a function that measures its delay again. */
+  readonly #pending = new Set<() => void>();
   #timer: Timer | null = this.#checkLater();
 
   mono(): number {
@@ -33,16 +35,27 @@ export class SteadyClock implements Clock, Disposable {
     return Date.now();
   }
 
+  /** Lets the monotonic time jump. */
+  skip(ms: number): void {
+    this.#stalledMs -= ms;
+    for (const rearm of this.#pending) rearm();
+  }
+
   /** Like `Timers.after`, but measures the delay with this clock. */
   after(delayMs: number, fire: () => void, keepsAlive?: boolean): Timer {
     const dueAt = this.mono() + delayMs;
     const check = (): void => {
-      const leftMs = dueAt - this.mono();
-      if (leftMs > 0) timer = after(leftMs, check, keepsAlive);
-      else fire();
+      if (dueAt > this.mono()) return rearm();
+      this.#pending.delete(rearm);
+      fire();
+    };
+    const rearm = (): void => {
+      timer.cancel();
+      timer = after(Math.max(0, dueAt - this.mono()), check, keepsAlive);
     };
     let timer = after(delayMs, check, keepsAlive);
-    return { cancel: () => timer.cancel() };
+    this.#pending.add(rearm);
+    return { cancel: () => void (this.#pending.delete(rearm) && timer.cancel()) };
   }
 
   /** Stops the detection of stalls. Pending timers still fire. */

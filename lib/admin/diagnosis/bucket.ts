@@ -13,7 +13,7 @@ const MARGIN_MS = 10_000;
 
 const STATUS = "barnabas bucket status";
 const CONFIRM = "barnabas bucket confirm";
-const TIERING_OFF = "barnabas config set topic/TOPIC remote.storage.enable=false remote.log.delete.on.disable=true";
+const TAKE_OVER = "barnabas bucket take-over";
 const TIERED_BEHIND = "New records of tiered topics cannot leave the disks, which fill up. Readers of old records may wait";
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
@@ -33,7 +33,11 @@ function bucketOf(nodes: readonly Node[]): BucketFacts | undefined {
 export function bucketNotes(nodes: readonly Node[]): readonly string[] {
   const bucket = bucketOf(nodes);
   const former = bucket === undefined ? nodes[0]?.metadata.bucketUrl : undefined;
-  if (former !== undefined) return [`No node has --bucket, so the copy in ${former} is no longer kept up to date`];
+  if (former !== undefined) {
+    return [
+      `No node has --bucket, so this cluster no longer keeps the copy in ${former} up to date. A clone of a cluster needs another prefix`,
+    ];
+  }
   return bucket?.state === "read-only" ? [`This cluster is a copy of ${bucket.url} (--restore-copy). Its changes reach no bucket`] : [];
 }
 
@@ -41,6 +45,7 @@ export function* bucketFindings({ brokers }: { readonly brokers: readonly Node[]
   const bucket = bucketOf(brokers);
   if (bucket === undefined) return;
   if (bucket.state !== "read-only") yield* differentUrls(brokers, bucket);
+  if (bucket.state === "fenced") yield fenced(bucket);
   yield* copy(bucket);
   yield* unknownObjects(bucket);
   yield* confirmations(bucket);
@@ -61,30 +66,45 @@ function* differentUrls(nodes: readonly Node[], { url }: BucketFacts): Iterable<
   }
 }
 
-function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount, hasTieredTopics }: BucketFacts): Iterable<Finding> {
-  if (state === "fenced") {
-    yield {
-      id: "bucket-fenced",
-      severity: "error",
-      nodes: [],
+/** Each fix is safe for the cluster that the bucket belongs to, whichever of the two that is. */
+function fenced({ url, fenceReason = "taken-over", hasTieredTopics }: BucketFacts): Finding {
+  const look = fix("See what the bucket has, and when it last changed", `${STATUS} --bucket ${/^[\w.:/-]+$/.test(url) ? url : "URL"}`);
+  const { problem, fixes } = {
+    "foreign": {
+      problem: `The bucket ${url} has the copy of another cluster, or lacks all manifests of this one`,
+      fixes: [look, fix("Correct the address, the endpoint or the mount, or put the manifests back. The uploads continue by themselves")],
+    },
+    "taken-over": {
       problem: `Another cluster has taken over the bucket ${url}`,
-      impact: "The changes of this cluster reach no bucket, and the other cluster does not get them" +
-        (hasTieredTopics ? ". No more records leave the disks, and the other cluster decides when those in the bucket expire" : ""),
       fixes: [
-        fix("See which cluster writes to the bucket now", `${STATUS} --bucket ${/^[\w.:/-]+$/.test(url) ? url : "URL"}`),
+        look,
         fix("If that cluster replaces this one, move the clients there, and stop this one"),
-        fix("Otherwise restart the nodes of this cluster with an empty prefix in --bucket"),
-        ...hasTieredTopics
-          ? [
-            fix(
-              'Before that, turn tiered storage off. This gives up the old records, so first copy them with "barnabas mirror"',
-              TIERING_OFF,
-            ),
-          ]
-          : [],
+        fix("If that was a mistake, take the bucket back. The records of the other cluster stay in it", TAKE_OVER),
       ],
-    };
-  }
+    },
+    "ahead": {
+      problem: `The bucket ${url} is newer than the disks of this cluster. They are an old snapshot, or a copy of them has written to it`,
+      fixes: [
+        look,
+        fix("If the right disks exist, restart the nodes with those. If this cluster is a clone, restart it with --restore-copy"),
+        fix("If these are the only disks, keep them, and get the newer state: start nodes with --restore on new, empty directories"),
+        fix("If this cluster has the state that you want, take the bucket over. The newer records stay in it", TAKE_OVER),
+      ],
+    },
+    "copy-flag": {
+      problem: `The controller has --restore-copy, so the cluster only reads the bucket ${url}`,
+      fixes: [
+        fix("If these disks are a clone or a snapshot, keep the flag. A lasting copy is better made with it on empty disks"),
+        fix("If they are the original disks of the cluster, restart the nodes without the flag"),
+      ],
+    },
+  }[fenceReason];
+  const impact = "The changes of this cluster reach no bucket" +
+    (hasTieredTopics ? ". No more records leave the disks, and consumers wait at old records that the bucket lacks" : "");
+  return { id: "bucket-fenced", severity: fenceReason === "copy-flag" ? "warning" : "error", nodes: [], problem, impact, fixes };
+}
+
+function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount, hasTieredTopics }: BucketFacts): Iterable<Finding> {
   if (state === "copying" && ageMs > 2 * lagMs + MARGIN_MS) {
     yield {
       id: "bucket-behind",
@@ -128,7 +148,7 @@ function* unknownObjects({ url, strayObjectCount = 0 }: BucketFacts): Iterable<F
   };
 }
 
-function* confirmations({ lostTopicCount, lackingTopicCount = 0, unconfirmedTopicCount }: BucketFacts): Iterable<Finding> {
+function* confirmations({ url, lostTopicCount, lackingTopicCount = 0, unconfirmedTopicCount }: BucketFacts): Iterable<Finding> {
   if (lackingTopicCount > 0) {
     yield {
       id: "tiered-records-missing",
@@ -137,6 +157,7 @@ function* confirmations({ lostTopicCount, lackingTopicCount = 0, unconfirmedTopi
       problem: `Records of ${counted(lackingTopicCount, "tiered topic")} have left the disks, and are damaged or missing in the bucket`,
       impact: "Consumers wait at these records. New records may not reach the bucket, so the disks can fill up",
       fixes: [
+        fix(`Check that ${url} leads to the right place on all nodes, and that a copy to there has finished`),
         fix("List the topics. Put the objects back, for example from earlier versions in the bucket", STATUS),
         fix("If that is impossible, give the records up. Consumers then skip them", CONFIRM),
       ],

@@ -12,9 +12,15 @@ export const BucketHealth = z.object({
   url: text("The setting `bucket.url`", "s3://backups/shop"),
   state: field(
     z.enum(["copying", "restoring", "read-only", "fenced"]),
-    "`read-only`: the cluster was started with `--restore-copy`. `fenced`: another cluster has taken the bucket over",
+    "`read-only`: the cluster was started with `--restore-copy`. `fenced`: it leaves the bucket untouched, for `fenceReason`",
     "copying",
   ),
+  fenceReason: field(
+    z.enum(["foreign", "taken-over", "ahead", "copy-flag"]),
+    "`foreign`: the URL leads to the copy of an unrelated cluster. `taken-over`: another cluster was restored from it. `ahead`: the disks " +
+      "are older than the bucket, or a copy of them has written to it. `copy-flag`: the controller has `--restore-copy`",
+    "taken-over",
+  ).optional(),
   ageMs: field(z.number().min(0), "The bucket has all changes that are older than this", 12000),
   lagMs: count("The setting `bucket.lag.ms`", 60000),
   problem: reason("Why the copy is not up to date; null if there is no known reason"),

@@ -14,7 +14,7 @@ const ENTRIES_PER_TURN = 5_000;
 /** A restore ends all transactions, and a topic that is being filled has only records from the bucket. */
 const isCopied = ({ name, restore }: TopicImage): boolean => name !== TRANSACTIONS_TOPIC && !restore?.source;
 
-const isEqual = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
+export const isEqual = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 
 export function updateTopics(draft: Draft, image: MetadataImage): void {
   const { topics } = draft.catalog;

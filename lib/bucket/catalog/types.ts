@@ -157,6 +157,8 @@ export type Change =
 export interface Snapshot {
   readonly number: number;
   readonly atMs: number;
+  /** See `ManifestHeader`. */
+  readonly runMs?: number;
 }
 
 export interface ManifestHeader {
@@ -165,7 +167,15 @@ export interface ManifestHeader {
   /** The latest snapshot. Equals `number` if this manifest is one. */
   readonly snapshotNumber: number;
   readonly atMs: number;
+  /** For how long controllers have had the bucket open, by their monotonic clocks. The undo time counts in this. Older versions lack it. */
+  readonly runMs?: number;
+  /** The id that the metadata has announced. Absent below version level 7, and in the manifest with which a restore takes over. */
+  readonly id?: number;
+  /** The checksum of the header before it, unless that manifest was missing. */
+  readonly previousChecksum?: number;
   readonly ownerId: Uuid;
+  /** The clusters from which the bucket was taken over, the latest last. */
+  readonly formerOwners?: readonly Uuid[];
   readonly clusterId: Uuid;
   /** The Raft term of the controller, and a random id of its process. Absent in the manifest with which a restore takes over. */
   readonly writer?: { readonly term: number; readonly id: Uuid };

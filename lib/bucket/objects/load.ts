@@ -1,7 +1,7 @@
 /** Reads the catalog from the manifests of a bucket. */
 import { Catalog } from "../catalog/catalog.ts";
 import type { ManifestHeader } from "../catalog/types.ts";
-import { decodeManifest, forEachChange, type Manifest } from "./manifest.ts";
+import { checksumOf, decodeManifest, encodeHeader, forEachChange, HEADER_AT, type Manifest } from "./manifest.ts";
 import { readingAhead, type Store } from "./store.ts";
 
 const READS_MAX = 16;
@@ -57,8 +57,9 @@ export async function loadCatalog(store: Store, upTo?: number): Promise<Loaded> 
   if (snapshot === null) return loaded(lastNumber === 0 ? null : latest?.snapshotNumber ?? lastNumber);
   await applyManifest(store, catalog, snapshot);
   for await (const [number, manifest] of readManifests(store, numbersFrom(first! + 1, lastNumber))) {
-    if (skipped.has(number)) catalog.apply({ type: "snapshot", snapshot: { number, atMs: catalog.header!.atMs } });
-    else if (manifest === null) return loaded(number);
+    const { atMs, runMs } = catalog.header!;
+    if (skipped.has(number)) catalog.apply({ type: "snapshot", snapshot: { number, atMs, ...runMs !== undefined && { runMs } } });
+    else if (manifest === null || !follows(manifest.header, catalog.header)) return loaded(number);
     else await applyManifest(store, catalog, manifest);
   }
   return loaded(null);
@@ -68,6 +69,7 @@ export async function loadCatalog(store: Store, upTo?: number): Promise<Loaded> 
 export async function withLaterManifests(store: Store, loaded: Loaded): Promise<Loaded> {
   for (let manifest; loaded.damaged === null && (manifest = await readOnce(store, loaded.lastNumber + 1)) !== null;) {
     const { header } = manifest;
+    if (!follows(header, loaded.latest)) break;
     const catalog = header.snapshotNumber === header.number ? new Catalog() : loaded.catalog;
     await applyManifest(store, catalog, manifest);
     loaded = { ...loaded, catalog, latest: header, lastNumber: header.number };
@@ -75,13 +77,19 @@ export async function withLaterManifests(store: Store, loaded: Loaded): Promise<
   return loaded;
 }
 
-/** Brings a catalog up to date that another cluster writes. Reads all of it again only if the next manifest has expired or is damaged. */
+/** Brings a catalog up to date that another cluster writes. Reads all of it again only if the next manifests do not lead to the latest. */
 export async function reloadCatalog(store: Store, known: Loaded | null): Promise<Loaded> {
   if (known === null || known.damaged !== null) return await loadCatalog(store);
-  const lastNumber = (await store.listManifestsOnce()).at(-1) ?? 0;
+  const numbers = await store.listManifestsOnce();
   const loaded = await withLaterManifests(store, known);
-  return loaded.lastNumber < lastNumber ? await loadCatalog(store) : loaded;
+  const latest = loaded.lastNumber < (numbers.at(-1) ?? 0) ? null : loaded.latest;
+  const isInPlace = latest !== null && await store.manifestHas(latest.number, HEADER_AT, encodeHeader(latest));
+  return isInPlace ? loaded : await loadCatalog(store);
 }
+
+/** Returns false if the manifest before this one was removed, and another writer has used its number. */
+const follows = ({ number, previousChecksum }: ManifestHeader, previous: ManifestHeader | null): boolean =>
+  previousChecksum === undefined || previous?.number !== number - 1 || previousChecksum === checksumOf(previous);
 
 async function applyManifest({ io }: Store, catalog: Catalog, manifest: Manifest): Promise<void> {
   await forEachChange(io, manifest, (change) => catalog.apply(change));

@@ -15,6 +15,12 @@ const INT32_BYTES = 4;
 export const encodeJson = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 export const decodeJson = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes));
 
+/** The position of the header in a manifest. */
+export const HEADER_AT = INT32_BYTES;
+export const encodeHeader = (header: ManifestHeader): Uint8Array => encodeJson({ format: FORMAT, ...header });
+/** Tells two manifests with the same number apart. */
+export const checksumOf = (header: ManifestHeader): number => crc32c(encodeHeader(header));
+
 export interface Manifest {
   readonly header: ManifestHeader;
   readonly blocks: readonly Uint8Array[];
@@ -22,7 +28,7 @@ export interface Manifest {
 
 /** The changes must stay the same until this resolves. */
 export async function encodeManifest(io: Io, header: ManifestHeader, changes: Iterable<Change>): Promise<Uint8Array> {
-  const blocks = [encodeJson({ format: FORMAT, ...header })];
+  const blocks = [encodeHeader(header)];
   const block: Change[] = [];
   const endBlock = () => blocks.push(compress("lz4", encodeJson(block.splice(0))));
   for (const change of changes) {

@@ -5,25 +5,39 @@
 import type { Catalog, Draft } from "../catalog/catalog.ts";
 import type { Change, ManifestHeader } from "../catalog/types.ts";
 import { StepFailed } from "../errors.ts";
-import type { Loaded } from "./load.ts";
-import { encodeManifest } from "./manifest.ts";
-import type { Store } from "./store.ts";
+import { latestHeader, type Loaded } from "./load.ts";
+import { checksumOf, encodeHeader, encodeManifest, HEADER_AT } from "./manifest.ts";
+import { manifestKey, type Store } from "./store.ts";
 
-export type Author = Pick<ManifestHeader, "ownerId" | "clusterId" | "writer">;
+const FORMER_OWNERS_MAX = 16;
+
+export interface Author extends Pick<ManifestHeader, "ownerId" | "clusterId" | "writer"> {
+  /** Returns the id of the next manifest. @param previous the latest manifest that can be read. */
+  readonly announce?: (number: number, previous: ManifestHeader | null) => Promise<number | undefined>;
+}
 
 export class ManifestLog {
   readonly catalog: Catalog;
   readonly #store: Store;
   readonly #author: Author;
+  readonly #formerOwners: NonNullable<ManifestHeader["formerOwners"]>;
+  /** The run time minus the monotonic time. */
+  readonly #runOffsetMs: number;
   #lastNumber: number;
+  #latest: ManifestHeader | null;
   /** Whether the manifests in the bucket add up to `catalog`. */
   #isContinuous: boolean;
 
-  constructor(store: Store, { catalog, lastNumber, damaged }: Loaded, author: Author) {
+  constructor(store: Store, { catalog, lastNumber, latest, damaged }: Loaded, author: Author) {
     this.catalog = catalog;
     this.#store = store;
     this.#author = author;
     this.#lastNumber = lastNumber;
+    this.#latest = latest;
+    const owners = latest === null ? [] : [...latest.formerOwners ?? [], latest.ownerId];
+    this.#formerOwners = owners.filter((owner) => owner !== author.ownerId).slice(-FORMER_OWNERS_MAX);
+    const runMs = [latest, ...catalog.snapshots].reduce((max, one) => Math.max(max, one?.runMs ?? 0), 0);
+    this.#runOffsetMs = runMs - store.io.clock.mono();
     // The latest snapshot may have vanished while it was loaded. The next manifest must not build on an older one, which can expire.
     this.#isContinuous = damaged === null && catalog.header?.number === lastNumber;
   }
@@ -37,27 +51,68 @@ export class ManifestLog {
     return this.#isContinuous;
   }
 
-  /** Writes the next manifest, unless it would change nothing. @throws {StepFailed} @throws {IoFailed} @throws {DeadlineExceeded} */
-  async write({ changes }: Draft): Promise<void> {
-    if (!this.#isContinuous) await this.writeSnapshot();
-    else if (changes.length > 0) await this.#create(this.catalog.header!.snapshotNumber, () => changes);
+  /** See `ManifestHeader.runMs`. */
+  get runMs(): number {
+    return Math.round(this.#runOffsetMs + this.#store.io.clock.mono());
+  }
+
+  /** Writes the next manifest, unless it would change nothing and is not forced.
+   * @throws {StepFailed} @throws {IoFailed} @throws {DeadlineExceeded} */
+  async write({ changes }: Draft, isForced = false): Promise<void> {
+    if (!this.#isContinuous) return await this.writeSnapshot();
+    if (changes.length === 0 && !isForced) return;
+    const hasPrevious = await this.checkPlace();
+    await this.#create(this.catalog.header!.snapshotNumber, () => changes);
+    if (!hasPrevious) await this.writeSnapshot();
   }
 
   /** Writes the whole catalog. Call `write` first, so that the manifests before the snapshot can stand in for it. */
   async writeSnapshot(): Promise<void> {
+    await this.checkPlace();
     const number = this.#lastNumber + 1;
-    this.catalog.apply({ type: "snapshot", snapshot: { number, atMs: this.#store.io.clock.wall() } });
+    this.catalog.apply({ type: "snapshot", snapshot: { number, atMs: this.#store.io.clock.wall(), runMs: this.runMs } });
     await this.#create(number, () => this.catalog.contents());
     this.#isContinuous = true;
   }
 
+  /**
+   * Call this before each change of the bucket, because a mount or an endpoint can change at any time. Returns whether the latest manifest
+   * is still there. @throws {StepFailed} if the URL now leads to another bucket.
+   */
+  async checkPlace(): Promise<boolean> {
+    const [store, latest] = [this.#store, this.#latest];
+    if (latest === null) return true;
+    const expected = encodeHeader(latest);
+    if (await store.manifestHas(latest.number, HEADER_AT, expected)) return true;
+    if (await this.#hasOwnObjects()) return false;
+    throw new StepFailed(`"${store.url}" no longer has "${manifestKey(latest.number)}". Check that the address leads to the right place`);
+  }
+
+  async #hasOwnObjects(): Promise<boolean> {
+    const [store, { packs, snapshots }] = [this.#store, this.catalog];
+    const found = await latestHeader(store, await store.listManifests());
+    if (found === null) return (await store.listPacks("", 1)).sizes.keys().some((name) => packs.has(name));
+    const isKept = found.number >= (snapshots[0]?.number ?? 0) && found.number <= this.#lastNumber;
+    return isKept && [this.#author.ownerId, ...this.#formerOwners].includes(found.ownerId);
+  }
+
   async #create(snapshotNumber: number, changes: () => Iterable<Change>): Promise<void> {
-    const { io } = this.#store;
-    const header = { number: this.#lastNumber + 1, snapshotNumber, atMs: io.clock.wall(), ...this.#author };
+    const [{ io }, { announce, ...author }, previous] = [this.#store, this.#author, this.#latest];
+    const number = this.#lastNumber + 1;
+    // Fails before the announcement if the number is too large.
+    manifestKey(number);
+    const id = await announce?.(number, previous);
+    const header: ManifestHeader = {
+      ...{ number, snapshotNumber, atMs: io.clock.wall(), runMs: this.runMs, ...author },
+      ...id !== undefined && { id },
+      ...previous?.number === number - 1 && { previousChecksum: checksumOf(previous) },
+      ...this.#formerOwners.length > 0 && { formerOwners: this.#formerOwners },
+    };
     this.catalog.seal(header);
-    if (!await this.#store.createManifest(header.number, await encodeManifest(io, header, changes()))) {
-      throw new StepFailed(`Another node or cluster has written manifest ${header.number} first`);
+    if (!await this.#store.createManifest(number, await encodeManifest(io, header, changes()))) {
+      throw new StepFailed(`Another node or cluster has written manifest ${number} first`);
     }
-    this.#lastNumber = header.number;
+    this.#lastNumber = number;
+    this.#latest = header;
   }
 }

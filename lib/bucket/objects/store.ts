@@ -89,8 +89,14 @@ export class Store {
     const isCreated = await this.#counted(this.#objects.create(manifestKey(number), bytes, this.#deadline(bytes.length)));
     this.stats.uploadedBytes += bytes.length;
     if (isCreated) return true;
-    const found = await this.getManifest(number);
-    return found?.length === bytes.length && found.every((byte, at) => byte === bytes[at]);
+    return await this.manifestHas(number, 0, bytes);
+  }
+
+  /** Returns whether a manifest has these bytes at `position`. */
+  manifestHas(number: number, position: number, bytes: Uint8Array): Promise<boolean> {
+    const get = () => this.#objects.get(manifestKey(number), this.#deadline(bytes.length), { position, bytes: bytes.length });
+    const isEqual = (found: Uint8Array | null) => found?.length === bytes.length && found.every((byte, at) => byte === bytes[at]);
+    return this.readAgain(() => this.#counted(get()).then(isEqual), Boolean);
   }
 
   getManifest(number: number): Promise<Uint8Array | null> {

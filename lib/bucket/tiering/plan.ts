@@ -90,8 +90,7 @@ export function evictedLog({ chunks }: PartitionCopy, { leaderEpoch, localStartO
 const batchBytes = (chunks: readonly Chunk[]): number => chunks.reduce((sum, { bytes, trailerBytes = 0 }) => sum + bytes - trailerBytes, 0);
 
 /** Returns the end of the records that a fenced cluster has uploaded. Those of the new owner have much higher leader epochs. */
-export function endBeforeTakeover(copy: PartitionCopy | undefined, { leaderEpoch }: LogState): number {
-  if (copy === undefined) return 0;
+export function endBeforeTakeover(copy: PartitionCopy, { leaderEpoch }: LogState): number {
   const [, end = endOf(copy)] = epochsOf(copy).find(([epoch]) => epoch > leaderEpoch) ?? [];
   // If the new owner has deleted them all, its start says nothing about this log.
   return end > copy.startOffset ? end : 0;

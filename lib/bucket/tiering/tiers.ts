@@ -3,7 +3,7 @@
  * retention, lets logs catch up after an unclean election, and tells the replicas which records may leave their disks.
  */
 import { expiryTime, invariant } from "../../io/mod.ts";
-import type { NodeId } from "../../protocol/mod.ts";
+import type { NodeId, Uuid } from "../../protocol/mod.ts";
 import type { UploadedLog } from "../../replication/types.ts";
 import { isTiered, type TierChange } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -35,6 +35,8 @@ const SEARCH_MS = 2_000;
 const CLOCK_JUMP_MS = 60_000;
 const CLOCK_PAUSE_MS = 3_600_000;
 const NAMES_MAX = 10;
+
+type OfCopy<T> = (copy: PartitionCopy | undefined, log: LedLog) => T;
 
 export class Tiers {
   readonly #context: Context;
@@ -85,33 +87,55 @@ export class Tiers {
     });
     const problem = await this.#catchUp(unchecked, changes) ?? await this.#expireParts(partly, nowMs, changes);
     await this.#change(changes);
-    await this.relyOn(catalog.header!.number);
     await this.#report(catalog, ready, (copy, log) => uploadedLog(catalog, copy, log));
     return problem;
   }
 
   /**
-   * The work of a cluster that cannot write to its bucket. Tiering can still end.
-   * @param catalog that of another cluster, which now decides when records expire. Null if the bucket fails.
+   * The work of a cluster that is fenced, or whose bucket fails. Only an operator's setting can end tiering now, and no log start moves.
+   * @param catalog that of the cluster which has taken the bucket over, or null.
    */
-  async withoutRound(catalog: Catalog | null): Promise<string | null> {
+  withoutRound(catalog: Catalog | null): Promise<string | null> {
+    return this.#follow(catalog, (copy, log) => copy && endBeforeTakeover(copy, log), () => 0);
+  }
+
+  /**
+   * The work of a cluster that was made with `--restore-copy`. It follows the deletions that the catalog of the original has recorded.
+   * @param lacking gets the topics whose records the catalog lacks for an unknown reason, unless they are in `givenUp`.
+   */
+  followOriginal(catalog: Catalog, givenUp: ReadonlySet<Uuid>, lacking: Set<Uuid>): Promise<string | null> {
+    const deleted = new Set(catalog.deletions.flatMap(({ kind, metadata }) => kind === "topic" ? [metadata.topicId] : []));
+    const recordedStart = (copy: PartitionCopy | undefined, { topicId, localStartOffset, startOffset }: LedLog) => {
+      const hasRecords = localStartOffset <= startOffset || copy !== undefined && endOf(copy) >= localStartOffset;
+      if (hasRecords) return copy?.startOffset ?? 0;
+      if (copy === undefined && deleted.has(topicId) || givenUp.has(topicId)) return Infinity;
+      lacking.add(topicId);
+      return 0;
+    };
+    // A copy cannot tell the later records of the original from those that it has restored.
+    return this.#follow(catalog, () => 0, recordedStart);
+  }
+
+  /** @param ownEnd returns where a log continues after an unclean election, or undefined if that is unknown. */
+  async #follow(catalog: Catalog | null, ownEnd: OfCopy<number | undefined>, recordedStart: OfCopy<number>): Promise<string | null> {
     const tiered = [...this.#image.topics.values()].filter(({ tiers, restore }) => tiers !== undefined && !restore?.source);
     if (tiered.length === 0) return null;
     const logs = await surveyLogs(this.#context, tiered.map(({ topicId }) => topicId));
     const changes: TierChange[] = [];
     const unchecked: (readonly [LedLog, number])[] = [];
-    // A read-only copy cannot tell the later records of the original from those that it has restored.
-    const ownEnd = this.#image.bucket!.isReadOnly ? () => 0 : endBeforeTakeover;
     for (const log of logs.byKey.values()) {
-      const tier = tierOf(this.#image, log);
+      const [tier, copy] = [tierOf(this.#image, log), catalog?.copyOf(log)];
       if (tier === undefined || log.tiering === undefined) continue;
-      const copy = catalog?.copyOf(log);
-      const storedStart = catalog === null ? -1 : copy?.startOffset ?? Infinity;
-      const isBehind = isUnchecked(this.#image, log);
-      if (isBehind && (catalog !== null || log.tiering.isEnding)) unchecked.push([log, Math.max(tier.startOffset, ownEnd(copy, log))]);
-      else if (isBehind) continue;
-      else if (this.#ends(log) || storedStart >= log.localStartOffset) changes.push(tierChange("end", log, log.localStartOffset));
-      else if (storedStart > tier.startOffset) changes.push(tierChange("delete", log, storedStart));
+      if (isUnchecked(this.#image, log)) {
+        const end = ownEnd(copy, log) ?? (log.tiering.isEnding ? 0 : undefined);
+        if (end !== undefined) unchecked.push([log, Math.max(tier.startOffset, end)]);
+        continue;
+      }
+      const startOffset = recordedStart(copy, log);
+      invariant(startOffset === 0 || this.#image.bucket!.isReadOnly, "only a read-only copy follows the deletions of another cluster");
+      const hasNoneLeft = this.#image.bucket!.isReadOnly && Math.max(startOffset, tier.startOffset) >= log.localStartOffset;
+      if (this.#ends(log) || hasNoneLeft) changes.push(tierChange("end", log, log.localStartOffset));
+      else if (startOffset > tier.startOffset) changes.push(tierChange("delete", log, startOffset));
     }
     const problem = await this.#catchUp(unchecked, changes);
     await this.#change(changes);
@@ -208,15 +232,6 @@ export class Tiers {
         io.deadlines.in("bucket.metadata", STEP_MS),
       );
     }
-  }
-
-  /** Lets later controllers notice if this manifest is missing. */
-  async relyOn(neededManifest: number): Promise<void> {
-    const { io, controller } = this.#context.services;
-    const expected = this.#image.bucket!;
-    if (!this.areInUse || expected.neededManifest === neededManifest) return;
-    const command = { kind: "changeBucket", expected, next: { ...expected, neededManifest } } as const;
-    await controller.changeBucket(command, io.deadlines.in("bucket.metadata", STEP_MS));
   }
 
   /** A node that misses the report keeps its records until the next one. */

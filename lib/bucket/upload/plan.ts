@@ -41,7 +41,7 @@ export function followLog(draft: Draft, log: LogState): void {
 export const keptEndOf = ({ startOffset, localStartOffset }: LogState): number => localStartOffset > startOffset ? localStartOffset : 0;
 
 /** The log has lost records. Older manifests keep them until an operator has confirmed the loss. The copy keeps those below `keptEnd`. */
-function restartCopy(draft: Draft, { topicId, partition }: PartitionKey, keptEnd: number): void {
+export function restartCopy(draft: Draft, { topicId, partition }: PartitionKey, keptEnd: number): void {
   const { metadata, partitions } = draft.catalog.topics.get(topicId)!;
   const { chunks, history, startOffset } = partitions[partition]!;
   const kept = chunks.filter(({ baseOffset }) => baseOffset < keptEnd);

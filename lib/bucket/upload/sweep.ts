@@ -53,11 +53,13 @@ async function unknownPacks(store: Store, { catalog, lastNumber }: ManifestLog, 
 }
 
 /** The only code that deletes packs and manifests. */
-export async function deleteExpired(store: Store, { catalog, lastNumber }: ManifestLog, { packs, manifests }: Swept["expired"]) {
+export async function deleteExpired(store: Store, log: ManifestLog, { packs, manifests }: Swept["expired"]) {
+  const { catalog, lastNumber } = log;
   invariant(catalog.header?.number === lastNumber, "only a catalog that is in the bucket decides what is deleted");
   const areExpired = packs.every((name) => catalog.expiredPacks.has(name) && !catalog.packs.has(name)) &&
     manifests.every((number) => number < catalog.expiredBefore);
   invariant(areExpired, "an object is deleted only because a manifest has expired it");
+  if (packs.length + manifests.length > 0) await log.checkPlace();
   await store.delete([...packs.map(packKey), ...manifests.map(manifestKey)]);
   catalog.forget(packs);
 }

@@ -1,21 +1,26 @@
 /** Keeps the bucket up to date while this node is the controller. It is the only writer of manifests, and the only one that deletes objects. */
-import { expiryTime, invariant } from "../../io/mod.ts";
+import { invariant } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
-import { refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
+import { type BucketImage, hasTieredPartitions, refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { type Catalog, Draft } from "../catalog/catalog.ts";
 import type { Pack } from "../catalog/types.ts";
 import { type Context, isController, log, STEP_MS, undoMs } from "../context.ts";
 import { problemOf, StepFailed } from "../errors.ts";
+import { Announcements } from "../lineage/announcements.ts";
+import { lackOf, withKnownManifests } from "../lineage/missing.ts";
+import { readOwnState, reclaim } from "../lineage/reclaim.ts";
+import { fenceProblem, fenceReasonOf, type Reader } from "../lineage/standing.ts";
 import { Loop } from "../loop.ts";
 import type { Report } from "../messages.ts";
 import type { Damage } from "../objects/inspect.ts";
-import { loadCatalog, type Loaded, reloadCatalog } from "../objects/load.ts";
-import { ManifestLog } from "../objects/manifest_log.ts";
+import { loadCatalog, type Loaded, reloadCatalog, withLaterManifests } from "../objects/load.ts";
+import { type Author, ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
 import { takeOver } from "../restore/takeover.ts";
 import type { PartitionSource } from "../restore/source.ts";
 import { Tiers } from "../tiering/tiers.ts";
 import { adopt } from "../tiering/adoption.ts";
+import type { FenceReason } from "../types.ts";
 import { Round, RoundMemory } from "./round.ts";
 import { compareObjects, deleteExpired } from "./sweep.ts";
 
@@ -32,11 +37,21 @@ const RETRY_MS = 1_000;
 /** A confirmation outlasts a few failed rounds, but must not apply to a later loss. */
 const GIVE_UP_ROUNDS = 5;
 
-export const newOwnerId = ({ services: { io } }: Context): Uuid => uuidFromBytes(io.random("bucket").bytes(16));
+/** A busy cluster may write the next manifest first. */
+const TAKEOVER_ROUNDS = 10;
+
+const randomId = ({ services: { io } }: Context): Uuid => uuidFromBytes(io.random("bucket").bytes(16));
+
+/** Returns the metadata for a bucket to which the cluster has not written yet. */
+export const newBucket = (context: Context): BucketImage => ({
+  ...{ url: context.store.url, ownerId: randomId(context), isReadOnly: false, isRestoring: false, restoredManifest: 0 },
+  ...{ neededManifest: 0, neededChecksum: 0, announcedManifest: 0, announcedId: 0, isRescued: false },
+});
 
 /** The state of one term as the controller. */
 interface Session {
   readonly manifests: ManifestLog;
+  readonly announcements: Announcements;
   readonly term: number;
   readonly memory: RoundMemory;
   /** Monotonic time. */
@@ -55,11 +70,11 @@ export class Writer {
   readonly #onReport: (report: Report) => void;
   readonly #id: Uuid;
   #session: Session | null = null;
-  /** The latest manifest at the time when this node first read the bucket in a term. */
-  #found = { term: -1, lastNumber: 0 };
   /** Monotonic time at which the last complete round began. */
   #completeAt: number | null = null;
-  #fencedProblem: string | null = null;
+  #fenceReason: FenceReason | null = null;
+  /** Number of rounds for which an operator's wish to take the bucket over still applies. */
+  #takeoverRounds = 0;
   #failures = 0;
   /** What the next manifest notes of packs: whether each is damaged. */
   readonly #checkedPacks = new Map<string, boolean>();
@@ -68,6 +83,8 @@ export class Writer {
   readonly #confirmed = new Map<Uuid, number>();
   readonly #tiers: Tiers;
   #loaded: Loaded | null = null;
+  /** Whether `#loaded` has exactly the changes of its manifests, so that later ones can be added. */
+  #isLoadedExact = false;
   /** The tiered topics of which the latest round has missed records. */
   #lacking: ReadonlySet<Uuid> = new Set();
   /** The topics whose lost records an operator has given up, each with the number of rounds for which that still applies. */
@@ -79,7 +96,7 @@ export class Writer {
   constructor(context: Context, onReport: (report: Report) => void) {
     this.#context = context;
     this.#onReport = onReport;
-    this.#id = newOwnerId(context);
+    this.#id = randomId(context);
     this.#tiers = new Tiers(context, (pack) => this.repair({ packs: [pack], hasManifests: false }));
     this.loop = new Loop(context.services.io, () => this.#step());
   }
@@ -91,7 +108,7 @@ export class Writer {
 
   /** The catalog for readers. It outlasts a failure, and may then have chunks that no manifest has. Their packs stay until it is replaced. */
   get catalog(): Catalog | null {
-    return isController(this.#context) ? this.#loaded?.catalog ?? null : null;
+    return isController(this.#context) && this.#fenceReason !== "foreign" ? this.#loaded?.catalog ?? null : null;
   }
 
   get lacking(): ReadonlySet<Uuid> {
@@ -101,6 +118,15 @@ export class Writer {
   /** Lets the next rounds leave gaps for the records of a tiered topic that neither the disks nor the bucket have. */
   giveUp(topicId: Uuid): void {
     this.#givenUp.set(topicId, GIVE_UP_ROUNDS);
+  }
+
+  get isTakingOver(): boolean {
+    return this.#takeoverRounds > 0;
+  }
+
+  /** Lets the next rounds take the bucket back, if this cluster is fenced. */
+  takeOver(): void {
+    this.#takeoverRounds = TAKEOVER_ROUNDS;
   }
 
   /** Returns whether the manifest of the latest round has the topic. The catalog may have it earlier. */
@@ -139,103 +165,163 @@ export class Writer {
     const { services: { io, controller }, store } = this.#context;
     const { bucket } = controller.image;
     const mayWrite = isController(this.#context) && !bucket?.isRestoring && !(bucket?.isReadOnly && bucket.url === store.url);
-    if (!mayWrite || this.#session?.term !== controller.quorum().term) this.#session = null;
-    if (!isController(this.#context)) this.#loaded = null;
-    if (!mayWrite) return isController(this.#context) && !bucket?.isRestoring && this.#tiers.areInUse ? await this.#follow() : Infinity;
+    // An idle cluster may not have noticed yet that it is fenced.
+    const takesOver = this.isTakingOver;
+    if (!mayWrite || takesOver || this.#session?.term !== controller.quorum().term) this.#session = null;
+    if (!isController(this.#context)) [this.#loaded, this.#fenceReason, this.#takeoverRounds] = [null, null, 0];
+    if (!mayWrite) return isController(this.#context) && !bucket?.isRestoring ? await this.#followOriginal() : Infinity;
     const startedAt = io.clock.mono();
-    let outcome: { readonly problem: string | null; readonly hasBacklog: boolean } = { problem: this.#fencedProblem, hasBacklog: false };
+    let outcome: { readonly problem: string | null; readonly hasBacklog: boolean };
     try {
-      if (this.#fencedProblem === null) outcome = await this.#copy(this.#session ??= await this.#open());
+      outcome = await this.#copy(this.#session ??= await this.#open(takesOver));
     } catch (error) {
       this.#session = null;
       outcome = { problem: problemOf(io, error), hasBacklog: false };
     }
     if (this.#context.isClosed) return Infinity;
-    if (this.#session === null && this.#tiers.areInUse) await this.#follow();
+    if (takesOver) this.#takeoverRounds = this.#session === null ? this.#takeoverRounds - 1 : 0;
+    const isUnfinished = this.#session === null && !await this.#whileNotWriting();
     this.#report(outcome.problem ?? this.#session?.sweepProblem ?? null);
     this.#failures = outcome.problem === null ? 0 : this.#failures + 1;
     if (outcome.hasBacklog) return 0;
     const regularMs = startedAt + this.#intervalMs - io.clock.mono();
+    if (isUnfinished) return Math.min(regularMs, RETRY_MS);
     return this.#failures === 0 ? regularMs : Math.min(regularMs, RETRY_MS * 2 ** (this.#failures - 1));
   }
 
-  /** Serves the tiered topics while this cluster does not write to the bucket. Returns the time until the next attempt. */
-  async #follow(): Promise<number> {
-    const { services: { io, controller }, store } = this.#context;
-    const hasOtherWriter = controller.image.bucket?.isReadOnly || this.#fencedProblem !== null;
+  /** Serves the tiered topics of a cluster that is fenced, or whose bucket fails. Returns false if that should be repeated soon. */
+  async #whileNotWriting(): Promise<boolean> {
     try {
-      if (hasOtherWriter) this.#loaded = await reloadCatalog(store, this.#loaded);
-      const isComplete = hasOtherWriter && this.#loaded?.damaged === null && this.#loaded.lastNumber > 0;
-      if (await this.#tiers.withoutRound(isComplete ? this.#loaded!.catalog : null) === null) return this.#intervalMs;
+      return await this.#tiers.withoutRound(this.#fenceReason === "taken-over" ? this.#intactCatalog : null) === null;
     } catch (error) {
-      const problem = problemOf(io, error);
-      if (hasOtherWriter && !this.#context.isClosed) log("warn", "Cannot read the latest state of the tiered topics", { problem });
+      log("warn", "Cannot change the tiered topics", { problem: problemOf(this.#context.services.io, error) });
+      return false;
     }
-    return Math.min(this.#intervalMs, STEP_MS);
   }
 
-  async #open(): Promise<Session> {
+  get #intactCatalog(): Catalog | null {
+    return this.#loaded?.damaged === null ? this.#loaded.catalog : null;
+  }
+
+  /** Serves the tiered topics of a cluster that was made with `--restore-copy`. Returns the time until the next attempt. */
+  async #followOriginal(): Promise<number> {
+    const { io } = this.#context.services;
+    if (!this.#tiers.areInUse && this.#lacking.size === 0) return Infinity;
+    const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
+    let problem: string | null;
+    try {
+      problem = await this.#tiers.followOriginal((await this.#load()).catalog, givenUp, lacking);
+      this.#lacking = lacking;
+      this.#givenUp.clear();
+    } catch (error) {
+      problem = `Cannot read the latest state of the tiered topics: ${problemOf(io, error)}`;
+    }
+    if (this.#context.isClosed) return Infinity;
+    this.#onReport({ isFenced: false, ageMs: null, problem, counts: lackingCounts(this.#lacking.size) });
+    return problem === null ? this.#intervalMs : Math.min(this.#intervalMs, STEP_MS);
+  }
+
+  /** @throws {StepFailed} unless the latest manifest in the bucket is one of this cluster. */
+  async #open(takesOver: boolean): Promise<Session> {
     const { services: { io, controller }, store } = this.#context;
     const { term } = controller.quorum();
     const tooOld = refusalBelowLevel(controller.image, VERSION_LEVELS.bucket, "use the bucket");
     if (tooOld !== null) throw new StepFailed(tooOld.message);
-    let loaded = this.#loaded = await loadCatalog(store);
-    await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
-    const expected = controller.image.bucket;
-    const isKnown = expected?.url === store.url;
-    this.#refuseOtherOwner(loaded);
-    this.#refuseTwin(loaded, term);
-    if (!isKnown) {
-      const { ownerId = newOwnerId(this.#context), neededManifest = 0 } = expected ?? {};
-      const next = { url: store.url, ownerId, isReadOnly: false, isRestoring: false, restoredManifest: 0, neededManifest };
-      await controller.changeBucket({ kind: "changeBucket", expected, next }, io.deadlines.in("bucket.metadata", STEP_MS));
+    const announcements = new Announcements(this.#context, term);
+    if (takesOver) await this.#reclaim(term, announcements);
+    const found = await this.#load();
+    this.#fenceReason = this.#fenceReasonOf(found, await this.#reader(term));
+    if (this.#fenceReason !== null) {
+      this.#lacking = new Set();
+      throw new StepFailed(fenceProblem(this.#fenceReason, store.url, found.latest));
     }
-    const { bucket, clusterId } = controller.image;
-    if (bucket?.url !== store.url || bucket.isReadOnly || bucket.isRestoring) throw new StepFailed("The bucket of the cluster has changed");
-    if (isKnown && loaded.lastNumber === 0) log("warn", "The bucket is empty. Everything is uploaded again", { url: store.url });
-    // Missing manifests count as damaged, so that their numbers stay free for an operator who puts them back.
-    const lacksLatest = this.#tiers.areInUse && loaded.lastNumber < bucket.neededManifest;
-    if (lacksLatest) loaded = this.#loaded = await loadCatalog(store, bucket.neededManifest);
-    if (loaded.damaged !== null) log("warn", "A manifest is damaged. All later changes are uploaded again", { number: loaded.damaged });
+    await this.#refuseUnfinishedCopy(found);
+    const bucket = await this.#useBucket();
+    this.#isLoadedExact = false;
+    const loaded = this.#loaded = await withKnownManifests(store, found, bucket);
+    if (loaded.damaged !== null) {
+      log("warn", "A manifest is damaged or missing. All later changes are uploaded again", { url: store.url, number: loaded.damaged });
+    }
     // The catalog ends before the damaged manifest. If that is older than the restore, the changes of the restore are missing too.
     const lacksTakeover = (loaded.damaged ?? Infinity) <= bucket.restoredManifest && loaded.catalog.header !== null;
     if (lacksTakeover) takeOver(new Draft(loaded.catalog, io.clock.wall()));
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
-    const manifests = new ManifestLog(store, loaded, { ownerId: bucket.ownerId, clusterId, writer: { term, id: this.#id } });
-    return { manifests, term, memory: new RoundMemory(), sweepsAt: io.clock.mono(), sweptTo: null, sweepProblem: null, unknownPacks: [] };
+    const manifests = this.#manifestLog(loaded, term, (number, previous) => announcements.announce(number, previous));
+    return {
+      manifests,
+      announcements,
+      term,
+      memory: new RoundMemory(),
+      sweepsAt: io.clock.mono(),
+      sweptTo: null,
+      sweepProblem: null,
+      unknownPacks: [],
+    };
   }
 
-  /** @throws {StepFailed} */
-  #refuseOtherOwner({ latest, lastNumber }: Loaded): void {
-    const { services: { controller: { image: { bucket } } }, store: { url } } = this.#context;
-    const isKnown = bucket?.url === url;
-    if (latest === null ? lastNumber === 0 || isKnown : latest.ownerId === bucket?.ownerId) return;
-    // The owner before a restore must not fence this cluster. Its catalog would then decide which tiered records have expired.
-    if (isKnown && latest!.number < bucket.restoredManifest) {
-      throw new StepFailed(
-        `All manifests of this cluster in "${url}" are damaged or missing, and the others belong to cluster ${latest!.clusterId}. ` +
-          "Put them back, or restart the nodes with another --bucket",
-      );
+  async #load(): Promise<Loaded> {
+    const known = this.#isLoadedExact ? this.#loaded : null;
+    this.#isLoadedExact = false;
+    const loaded = this.#loaded = await reloadCatalog(this.#context.store, known);
+    this.#isLoadedExact = true;
+    return loaded;
+  }
+
+  #manifestLog(loaded: Loaded, term: number, announce: NonNullable<Author["announce"]>): ManifestLog {
+    const { bucket, clusterId } = this.#context.services.controller.image;
+    return new ManifestLog(this.#context.store, loaded, { ownerId: bucket!.ownerId, clusterId, writer: { term, id: this.#id }, announce });
+  }
+
+  /** Call this after reading manifests, so that the metadata has their announcements. @throws {StepFailed} */
+  async #reader(term: number): Promise<Reader> {
+    const { io, controller } = this.#context.services;
+    await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
+    if (controller.quorum().term !== term) throw new StepFailed("The controller has changed");
+    return { bucket: controller.image.bucket, term, id: this.#id };
+  }
+
+  #fenceReasonOf({ latest, lastNumber }: Loaded, reader: Reader): FenceReason | null {
+    const { services: { settings }, store } = this.#context;
+    const isUnknown = lastNumber > 0 && reader.bucket?.url !== store.url;
+    const reason = latest !== null ? fenceReasonOf(latest, reader) : isUnknown ? "foreign" : null;
+    return settings.bucketRestoreCopy && reason !== "foreign" ? "copy-flag" : reason;
+  }
+
+  /** Writes the next manifest on top of those of another cluster. That one then fails to write this number, and is fenced. */
+  async #reclaim(term: number, announcements: Announcements): Promise<void> {
+    const { services: { io }, store } = this.#context;
+    const own = await readOwnState(this.#context, await this.#reader(term));
+    const listed = await loadCatalog(store);
+    const reader = await this.#reader(term);
+    const loaded = await withLaterManifests(store, listed);
+    if (!mayBeTakenOver(this.#fenceReasonOf(loaded, reader))) return;
+    const draft = new Draft(loaded.catalog, io.clock.wall());
+    reclaim(this.#context, draft, own);
+    await this.#manifestLog(loaded, term, (number) => announcements.announceTakeover(number)).write(draft, true);
+    log("warn", "This cluster has taken the bucket over, and the other one is fenced", { url: store.url, other: loaded.latest?.clusterId });
+  }
+
+  /** @throws {StepFailed} unless an operator has given up the records of all tiered topics. */
+  async #refuseUnfinishedCopy(loaded: Loaded): Promise<void> {
+    const { services: { controller: { image } }, store } = this.#context;
+    const tiered = [...image.topics.values()].filter((topic) => hasTieredPartitions(topic) && !this.#givenUp.has(topic.topicId));
+    const lack = tiered.length === 0 ? null : await lackOf(store, loaded, image.bucket!);
+    if (lack === null) return;
+    this.#lacking = new Set(tiered.map(({ topicId }) => topicId));
+    throw new StepFailed(`Nothing is written to "${store.url}", because ${lack}`);
+  }
+
+  /** Notes a new URL in the metadata. @throws {StepFailed} */
+  async #useBucket(): Promise<BucketImage> {
+    const { services: { io, controller }, store: { url } } = this.#context;
+    const expected = controller.image.bucket;
+    if (expected?.url !== url) {
+      const next = { ...expected ?? newBucket(this.#context), url, isReadOnly: false, isRestoring: false, restoredManifest: 0 };
+      await controller.changeBucket({ kind: "changeBucket", expected, next }, io.deadlines.in("bucket.metadata", STEP_MS));
     }
-    throw new StepFailed(
-      this.#fencedProblem = `"${url}" now belongs to another cluster (${latest?.clusterId ?? "unknown"}), so this one is ` +
-        "no longer copied. Stop this cluster, or restart its nodes with another --bucket",
-    );
-  }
-
-  /**
-   * A cluster that runs on a copy of the disks has the same owner id. Within one cluster, only controllers of earlier terms can write
-   * beside this one. Call this after catching up, so that a former controller knows of the later term. @throws {StepFailed}
-   */
-  #refuseTwin({ latest, lastNumber }: Loaded, term: number): void {
-    const { services: { controller }, store } = this.#context;
-    if (this.#found.term !== term) this.#found = { term, lastNumber };
-    const writer = lastNumber > this.#found.lastNumber ? latest?.writer : undefined;
-    if (writer === undefined || writer.id === this.#id || writer.term < term || controller.quorum().term !== term) return;
-    throw new StepFailed(
-      this.#fencedProblem = `Another cluster with a copy of these data directories writes to "${store.url}", so this one is no longer ` +
-        "copied. Stop that cluster or give it another --bucket, and then restart the nodes of this one",
-    );
+    const { bucket } = controller.image;
+    if (bucket?.url !== url || bucket.isReadOnly || bucket.isRestoring) throw new StepFailed("The bucket of the cluster has changed");
+    return bucket;
   }
 
   async #copy(session: Session): Promise<Round> {
@@ -264,7 +350,7 @@ export class Writer {
     };
     const round = new Round(this.#context, draft, session.memory, options);
     const completeAt = await round.run().finally(() => this.#lacking = lacking);
-    if (this.#expire(draft)) session.sweepsAt = startedAt;
+    if (this.#expire(draft, manifests.runMs)) session.sweepsAt = startedAt;
     if (this.#context.isClosed) throw new StepFailed("The node has stopped");
     await manifests.write(draft);
     this.#completeAt = completeAt ?? this.#completeAt;
@@ -278,31 +364,34 @@ export class Writer {
     this.#writtenTopics = new Set(catalog.topics.keys());
     this.#adoptions.clear();
     invariant(catalog.header?.number === manifests.lastNumber, "only a catalog that is in the bucket lets records leave the disks");
+    if (this.#tiers.areInUse) await session.announcements.relyOn(catalog.header);
     const tierProblem = await this.#tiers.afterRound(catalog, round.tiered, (log) => round.isCompared(log));
     round.problem = tierProblem ?? round.problem;
 
     if (session.sweptTo !== null || io.clock.mono() >= session.sweepsAt) await this.#sweep(session);
-    if (this.#isSnapshotDue(catalog)) {
+    if (this.#isSnapshotDue(manifests)) {
       this.#hasDamagedManifests = false;
       await manifests.writeSnapshot();
-      await this.#tiers.relyOn(manifests.lastNumber);
+      if (this.#tiers.areInUse) await session.announcements.relyOn(catalog.header);
     }
     return round;
   }
 
-  #isSnapshotDue({ header, snapshots }: Catalog): boolean {
-    const { number, atMs } = snapshots.at(-1)!;
-    const deltaCount = header!.number - number;
-    const isOld = Math.abs(this.#context.services.io.clock.wall() - atMs) >= this.#cleanupDelayMs;
-    return this.#hasDamagedManifests || deltaCount >= this.#context.limits.deltasMax || deltaCount > 0 && isOld;
+  #isSnapshotDue({ catalog, runMs }: ManifestLog): boolean {
+    const { header, snapshots, deletions } = catalog;
+    const latest = snapshots.at(-1)!;
+    const deltaCount = header!.number - latest.number;
+    const isOld = runMs - (latest.runMs ?? -Infinity) >= this.#cleanupDelayMs;
+    // Only manifests store the run time. Without this, the restarts of an idle cluster would keep deleted records for ever.
+    const awaitsExpiry = () => !deletions.some(({ kind }) => kind === "lost") && catalog.packs.values().some(({ retiredIn }) => retiredIn);
+    return this.#hasDamagedManifests || deltaCount >= this.#context.limits.deltasMax || isOld && (deltaCount > 0 || awaitsExpiry());
   }
 
-  /** Gives up the manifests that are older than `bucket.undo.ms`. Returns whether there are any. */
-  #expire(draft: Draft): boolean {
+  /** Gives up the manifests that are older than `bucket.undo.ms`. No wall clock has a part in that. Returns whether there are any. */
+  #expire(draft: Draft, nowRunMs: number): boolean {
     const { snapshots, deletions, header } = draft.catalog;
     const { bucket, topics } = this.#context.services.controller.image;
-    const nowMs = expiryTime(this.#context.services.io.clock);
-    const firstKept = snapshots.findLastIndex(({ atMs }) => atMs + undoMs(this.#context) <= nowMs);
+    const firstKept = snapshots.findLastIndex(({ runMs = Infinity }) => runMs + undoMs(this.#context) <= nowRunMs);
     if (firstKept <= 0 || deletions.some(({ kind }) => kind === "lost")) return false;
     // The time begins anew with a restore, which may be late or lack the old setting. In an emptied bucket, the numbers begin anew too.
     if (snapshots[firstKept]!.number < bucket!.restoredManifest && bucket!.restoredManifest <= header!.number) return false;
@@ -334,7 +423,8 @@ export class Writer {
     const catalog = this.#session?.manifests.catalog ?? (this.#lacking.size > 0 ? this.#loaded?.catalog : undefined);
     const isLeft = ({ isDamaged, retiredIn }: Pack) => isDamaged && retiredIn === undefined;
     this.#onReport({
-      isFenced: this.#fencedProblem !== null,
+      isFenced: this.#fenceReason !== null,
+      ...this.#fenceReason !== null && { fenceReason: this.#fenceReason },
       ageMs: this.#completeAt === null ? null : this.#context.services.io.clock.mono() - this.#completeAt,
       problem,
       counts: catalog === undefined ? null : {
@@ -349,6 +439,10 @@ export class Writer {
     });
   }
 }
+
+const mayBeTakenOver = (reason: FenceReason | null): boolean => reason === "taken-over" || reason === "ahead";
+
+const lackingCounts = (count: number): Report["counts"] => ({ lackingTopicCount: count, lostTopicCount: count, damagedObjectCount: 0 });
 
 function markDamaged(draft: Draft, checked: readonly (readonly [name: string, isDamaged: boolean])[]): void {
   for (const [name, isDamaged] of checked) {

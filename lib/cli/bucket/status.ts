@@ -17,7 +17,7 @@ const STATES = {
   "copying": "copying",
   "restoring": "the cluster is being restored",
   "read-only": "read-only: this cluster is a copy (--restore-copy), and its changes reach no bucket",
-  "fenced": 'fenced: another cluster has taken the bucket over. Run "barnabas doctor"',
+  "fenced": 'fenced: this cluster leaves the bucket untouched. Run "barnabas doctor"',
 };
 const LACKING_ADVICE = 'Put their objects back, or give the records up with "barnabas bucket confirm"';
 const DELETIONS = { lost: "records lost", topic: "topic deleted", records: "records deleted" };

@@ -1,7 +1,7 @@
 /** Decides the changes that tie a cluster to its bucket, and that track the restore of topics (decision 85). */
 import type { Decision } from "../machine.ts";
 import type { BucketCommand } from "./commands.ts";
-import type { BucketImage, TopicRestore } from "./image.ts";
+import { type BucketImage, lineageParts, type TopicRestore } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { MetadataState } from "./state.ts";
 
@@ -12,7 +12,7 @@ const FINISHED = { filled: { source: null }, confirmed: { isUnconfirmed: false }
 export function bucketParts(bucket: BucketImage | null) {
   if (bucket === null) return [];
   const { url, ownerId, isReadOnly, isRestoring, restoredManifest, neededManifest } = bucket;
-  return [url, ownerId, isReadOnly, isRestoring, restoredManifest, ...neededManifest > 0 ? [neededManifest] : []];
+  return [url, ownerId, isReadOnly, isRestoring, restoredManifest, ...neededManifest > 0 ? [neededManifest] : [], ...lineageParts(bucket)];
 }
 
 export const restoreParts = ({ source, isUnconfirmed, replicationFactor }: TopicRestore) => [

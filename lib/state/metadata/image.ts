@@ -114,8 +114,21 @@ export interface BucketImage {
   readonly isRestoring: boolean;
   /** Number of the manifest from which the cluster is restored. 0 if none is chosen. */
   readonly restoredManifest: number;
-  /** The latest manifest whose records may have left the disks, or 0. The bucket itself cannot show that its latest ones are missing. */
+  /** The latest manifest that the cluster is known to have written, or 0. The bucket cannot show that its latest ones are missing. */
   readonly neededManifest: number;
+  /** The checksum of its header, or 0 if that is unknown. */
+  readonly neededChecksum: number;
+  /** The number and the random id of the manifest that the cluster has last begun to write. 0 before the first one (decision 96). */
+  readonly announcedManifest: number;
+  readonly announcedId: number;
+  /** Set by a rescue, whose survivor may have missed announcements. The next announcement clears it. */
+  readonly isRescued: boolean;
+}
+
+/** Returns the fields that need version level 7, or nothing if none is set. */
+export function lineageParts({ neededChecksum, announcedManifest, announcedId, isRescued }: BucketImage) {
+  const parts = [neededChecksum, announcedManifest, announcedId, isRescued];
+  return parts.some(Boolean) ? parts : [];
 }
 
 /** Maximum length of `MetadataImage.terms`. The list must fit into the handshake between nodes. */

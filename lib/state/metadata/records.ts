@@ -23,17 +23,18 @@ import {
   Writer,
 } from "../../protocol/mod.ts";
 import { type AccessRecord, QUOTA_KEYS, SCRAM_MECHANISMS } from "../access/types.ts";
-import type {
-  BrokerImage,
-  BucketImage,
-  ConfigResourceType,
-  EndpointImage,
-  NodeImage,
-  PartitionImage,
-  PartitionTier,
-  TermStart,
-  TopicImage,
-  TopicRestore,
+import {
+  type BrokerImage,
+  type BucketImage,
+  type ConfigResourceType,
+  type EndpointImage,
+  lineageParts,
+  type NodeImage,
+  type PartitionImage,
+  type PartitionTier,
+  type TermStart,
+  type TopicImage,
+  type TopicRestore,
 } from "./image.ts";
 import * as schema from "./schemas.ts";
 import { levelOfRecordId, VERSION_FEATURE, VERSION_LEVEL_MAX, VERSION_LEVELS } from "./version_level.ts";
@@ -352,6 +353,7 @@ function codecOf(record: MetadataRecord): Codec {
 
 /** Returns the lowest version level at which a record may be written. Add a rule here for each new field of an existing record type. */
 export function levelOfRecord(record: MetadataRecord): number {
+  if (record.type === "bucketChanged" && lineageParts(record.bucket).length > 0) return VERSION_LEVELS.lineage;
   if (record.type === "bucketChanged" && record.bucket.neededManifest > 0) return VERSION_LEVELS.tiering;
   const partitions = record.type === "topicCreated" ? record.topic.partitions : "partitions" in record ? record.partitions : [];
   if (partitions.some(({ doubtful }) => doubtful !== undefined)) return VERSION_LEVELS.faultModel;

@@ -151,6 +151,10 @@ export const bucketChanged = message({
     isRestoring: bool,
     restoredManifest: int64,
     neededManifest: tagged(0, 0, int64, 0),
+    neededChecksum: tagged(1, 0, int64, 0),
+    announcedManifest: tagged(2, 0, int64, 0),
+    announcedId: tagged(3, 0, int64, 0),
+    isRescued: tagged(4, 0, bool, false),
   },
 });
 

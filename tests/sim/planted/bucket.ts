@@ -53,8 +53,8 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "deletions expire before the undo time",
     "upload/writer.ts",
-    "atMs + undoMs(this.#context) <= nowMs",
-    "atMs <= nowMs",
+    "runMs + undoMs(this.#context) <= nowRunMs",
+    "runMs <= nowRunMs",
     150,
   ),
   planted(

@@ -1,6 +1,6 @@
-/** Describes the records that can be deleted after the confirmation of a restore or of a loss. */
+/** Describes the records that can be deleted after the confirmation of a restore or of a loss, and the effect of a takeover. */
 import type { Call, Services } from "../../../broker/mod.ts";
-import type { BucketStatus } from "../../../bucket/mod.ts";
+import type { BucketHealth, BucketStatus } from "../../../bucket/mod.ts";
 import { type BrokerLayers, lossesOfChange } from "../../../config/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
 import { lossesText } from "./records.ts";
@@ -52,4 +52,11 @@ function lossOfRelease(topic: TopicImage, brokers: readonly BrokerLayers[]): Rea
   });
   const waiting = { ...topicLayer(topic), configs: new Map([...topic.configs, ...KEEP_ALL]), isTiered: false };
   return lossesOfChange({ type: "topic", name: topic.name, operations }, brokers, [waiting]).topics;
+}
+
+/** Returns null if the takeover will be refused. */
+export function lossOfTakeover({ state, fenceReason, url }: BucketHealth): string | null {
+  if (state === "read-only" || fenceReason === "foreign" || fenceReason === "copy-flag") return null;
+  return `Makes ${url} a copy of this cluster. Any other cluster that writes to it is fenced, and is no longer copied. ` +
+    'Records that the bucket has and this cluster lacks are listed as lost, and can be restored until "barnabas bucket confirm".';
 }

@@ -5,8 +5,16 @@ import { bucketSummary } from "../../bucket_summary.ts";
 import type { AdminContext } from "../../context.ts";
 import { problemOf } from "../../problem.ts";
 import { onCluster, visibleTopic } from "../access.ts";
-import { BucketStatus, BucketVerification, Confirmation, NewConfirmation, NewRestore, StartedRestore } from "../bucket_schemas.ts";
-import { lossOfConfirmation, waitingTopics } from "../losses/bucket.ts";
+import {
+  BucketHealth,
+  BucketStatus,
+  BucketVerification,
+  Confirmation,
+  NewConfirmation,
+  NewRestore,
+  StartedRestore,
+} from "../bucket_schemas.ts";
+import { lossOfConfirmation, lossOfTakeover, waitingTopics } from "../losses/bucket.ts";
 import type { Api } from "../operation.ts";
 import { field, integerParam, topicName } from "../params.ts";
 import { Refused } from "../status.ts";
@@ -28,7 +36,7 @@ function valueOf<T>(row: Row<T>): T {
 }
 
 export function bucketRoutes(api: Api, context: AdminContext): void {
-  for (const add of [statusRoutes, restoreRoutes]) add(api, context);
+  for (const add of [statusRoutes, restoreRoutes, takeoverRoute]) add(api, context);
 }
 
 function statusRoutes(api: Api, context: AdminContext): void {
@@ -117,5 +125,25 @@ function restoreRoutes(api: Api, context: AdminContext): void {
     const { restored, lost, lacking } = waitingTopics(valueOf(await bucket.status(deadline)), topic);
     valueOf(await bucket.confirm(topic, deadline));
     return { status: 200, body: { topicCount: new Set([...restored, ...lost, ...lacking]).size } };
+  });
+}
+
+function takeoverRoute(api: Api, context: AdminContext): void {
+  api.add({
+    ...common,
+    method: "post",
+    path: "/v1/bucket/takeover",
+    id: "takeOverBucket",
+    summary: "Take the bucket back from another cluster",
+    description: "Lets a fenced cluster write to its bucket again, after a restore by mistake, or if its disks are older than the " +
+      "bucket. The other cluster is fenced instead. Records that only that one had stay in the bucket until a confirmation.",
+    access: [onCluster("alter")],
+    loses: async ({ deadline }) => lossOfTakeover(valueOf(await bucketOf(context).status(deadline)).health),
+    answer: BucketHealth,
+    answers: { 200: "This cluster writes to the bucket again" },
+  }, async ({ deadline }) => {
+    const bucket = bucketOf(context);
+    valueOf(await bucket.takeOver(deadline));
+    return { status: 200, body: valueOf(await bucket.status(deadline)).health };
   });
 }

@@ -4,6 +4,7 @@ import { changePartitions } from "./decide_brokers.ts";
 import { LOST_BROKER_EPOCH, type PartitionImage } from "../image.ts";
 import type { MetadataRecord } from "../records.ts";
 import type { MetadataState } from "../state.ts";
+import { VERSION_LEVELS, versionLevel } from "../version_level.ts";
 
 /**
  * The lost nodes may have committed changes that the survivor has never seen. Counters jump by these amounts, so that they do not repeat a
@@ -25,7 +26,9 @@ export function rescueRecords(state: MetadataState, survivor: NodeId, directoryI
       : { ...broker, brokerEpoch: LOST_BROKER_EPOCH, fenced: true },
   }));
   const node = state.nodes.get(survivor);
+  const bucket = versionLevel(state) >= VERSION_LEVELS.lineage ? state.bucket : null;
   return [
+    ...bucket === null ? [] : [{ type: "bucketChanged", bucket: { ...bucket, isRescued: true } } as const],
     ...node === undefined ? [] : [{ type: "nodeRegistered", node: { ...node, directoryId, mayVote: true } } as const],
     ...brokers,
     { type: "producerIdsReserved", next: producerId(state.nextProducerId + PRODUCER_ID_JUMP) },

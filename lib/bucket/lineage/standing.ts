@@ -1,0 +1,36 @@
+/** Compares a manifest with the metadata of this cluster, which announces each of its own manifests first (decision 96). Pure. */
+import type { Uuid } from "../../protocol/mod.ts";
+import type { BucketImage } from "../../state/mod.ts";
+import type { ManifestHeader } from "../catalog/types.ts";
+import type { FenceReason } from "../types.ts";
+
+/** The controller that reads the manifest. It has all metadata of earlier terms. */
+export interface Reader {
+  readonly bucket: BucketImage | null;
+  readonly term: number;
+  /** Random id of its process. */
+  readonly id: Uuid;
+}
+
+/** Returns why this cluster must not build on a manifest, or null if the cluster has written it. */
+export function fenceReasonOf(header: ManifestHeader, { bucket, term, id }: Reader): FenceReason | null {
+  if (header.ownerId !== bucket?.ownerId) return header.formerOwners?.some((owner) => owner === bucket?.ownerId) ? "taken-over" : "foreign";
+  if (bucket.isRescued) return null;
+  // Below version level 7, only the term shows a copy of the disks. Each term has one controller.
+  const isOfLaterController = header.writer !== undefined && header.writer.term >= term && header.writer.id !== id;
+  if (header.id === undefined) return isOfLaterController ? "ahead" : null;
+  return header.number <= bucket.neededManifest || header.id === bucket.announcedId ? null : "ahead";
+}
+
+const DOCTOR = '"barnabas doctor" lists the choices';
+
+/** Returns what is wrong, for logs and the status. @param latest null if no manifest can be read. */
+export function fenceProblem(reason: FenceReason, url: string, latest: ManifestHeader | null): string {
+  const writer = latest === null ? "unknown" : `${latest.clusterId}, last change ${new Date(latest.atMs).toISOString()}`;
+  return {
+    "foreign": `"${url}" leads to the copy of another cluster (${writer}), or all manifests of this cluster are missing there`,
+    "taken-over": `"${url}" now belongs to another cluster (${writer}), so this one is no longer copied`,
+    "ahead": `"${url}" has changes that these disks lack (${writer}). The disks are old, or a copy of these data directories writes to it`,
+    "copy-flag": `The controller has --restore-copy, so this cluster only reads "${url}"`,
+  }[reason] + `. ${DOCTOR}`;
+}

@@ -1,0 +1,330 @@
+/** An operator makes a mistake with the bucket, and takes it back. No record may be lost (decision 96). */
+import { expect, spyOn, test } from "bun:test";
+import { cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { IoFailed } from "../../lib/io/mod.ts";
+import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
+import type { TestCluster } from "../support/cluster.ts";
+import { copyFolder } from "../support/files.ts";
+import {
+  adminOf,
+  bucketOf,
+  copyAll,
+  deadlineOf,
+  destroy,
+  passHours,
+  read,
+  restoreTopic,
+  round,
+  statusOf,
+  takeOver,
+  type TestBucket,
+  useBuckets,
+  valueOf,
+  write,
+} from "./clusters.ts";
+import { cli, output, replicaOn, startTiered, writeToBucket } from "./tiered_topic.ts";
+
+const newBucket = useBuckets();
+const DAY_MS = 86_400_000;
+const ADMIN = { "admin.listener": "127.0.0.1:0" };
+const withOrders = { topics: [{ name: "orders", partitions: 1, configs: new Map() }] };
+
+/** Exchanges the objects of two buckets, as a wrong mount does. */
+function swap(first: TestBucket, second: TestBucket): void {
+  const aside = `${first.folder}.aside`;
+  for (const [from, to] of [[first.folder, aside], [second.folder, first.folder], [aside, second.folder]] as const) renameSync(from, to);
+}
+
+/** Returns the names of all objects, except for those that check the permissions. */
+const objectsOf = ({ folder }: TestBucket) =>
+  readdirSync(folder, { recursive: true }).map(String).filter((name) => /\/\d/.test(name)).sort();
+
+async function restart(cluster: TestCluster, meanwhile: () => unknown, settings: Record<string, string> = {}): Promise<void> {
+  await cluster.stop(1);
+  await meanwhile();
+  await cluster.start(1, settings);
+}
+
+/** Runs the rounds in which a mistake would do its harm. Returns the state afterward. */
+async function afterRounds(cluster: TestCluster) {
+  for (let count = 0; count < 3; count++) await round(cluster);
+  return bucketOf(cluster).health;
+}
+
+/** Returns a stopped node with a copy of the disk of a running one. */
+async function cloneOf(original: TestCluster): Promise<TestCluster> {
+  const clone = await newBucket().start(ADMIN);
+  await clone.stop(1);
+  clone.replaceDisk(1);
+  await restart(original, () => copyFolder(original.disk(1), clone.disk(1), ""));
+  return clone;
+}
+
+async function recordsInBucket(bucket: TestBucket): Promise<readonly string[]> {
+  await using copy = await bucket.copy();
+  return await read(copy, "orders");
+}
+
+test("a start with the bucket of another cluster changes neither cluster", async () => {
+  const [bucket, foreign] = [newBucket(), newBucket()];
+  await (await startTiered(foreign, ["foreign"])).stop(1);
+  await using cluster = await startTiered(bucket, ["a", "b"]);
+  const before = objectsOf(foreign);
+  await restart(cluster, () => swap(bucket, foreign));
+  await write(cluster, "orders", "c");
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "foreign" });
+  expect((await cli(cluster, "doctor")).out).toContain("has the copy of another cluster");
+  expect((await cli(cluster, "bucket take-over --yes")).error).toContain("unrelated cluster");
+  expect(objectsOf(bucket)).toEqual(before);
+  swap(bucket, foreign);
+  await writeToBucket(cluster, "d");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d"]);
+});
+
+test("a mount that changes under a running cluster gets no manifest, and loses none", async () => {
+  const [bucket, foreign] = [newBucket(), newBucket()];
+  await using other = await foreign.start();
+  await copyAll(other);
+  await using cluster = await startTiered(bucket, ["a"]);
+  await writeToBucket(cluster, "b");
+  const before = foreign.files("manifests").length;
+  swap(bucket, foreign);
+  await write(cluster, "orders", "c");
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "foreign" });
+  swap(bucket, foreign);
+  expect(foreign.files("manifests")).toHaveLength(before);
+  await writeToBucket(cluster, "d");
+  expect(await recordsInBucket(bucket)).toEqual(["0:a", "1:b", "2:c", "3:d"]);
+});
+
+test("after a start with an empty mount, the cluster continues its real bucket by itself", async () => {
+  const [bucket, empty] = [newBucket(), newBucket()];
+  await using cluster = await bucket.start({}, withOrders);
+  for (const value of ["a", "b", "c"]) await write(cluster, "orders", value).then(() => copyAll(cluster));
+  await restart(cluster, () => swap(bucket, empty));
+  await write(cluster, "orders", "d");
+  await copyAll(cluster);
+  await restart(cluster, () => swap(bucket, empty));
+  await copyAll(cluster);
+  expect(await recordsInBucket(bucket)).toEqual(["0:a", "1:b", "2:c", "3:d"]);
+});
+
+test("no record leaves the disk for an empty mount, even if none has left it before", async () => {
+  const [bucket, empty] = [newBucket(), newBucket()];
+  await using cluster = await startTiered(bucket, []);
+  await copyAll(cluster, () => replicaOn(cluster, 1).uploadedEnd === 0);
+  await restart(cluster, () => swap(bucket, empty));
+  await write(cluster, "orders", "a");
+  expect((await afterRounds(cluster)).problem).toContain("it has no manifests");
+  await restart(cluster, () => swap(bucket, empty));
+  await writeToBucket(cluster, "b");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b"]);
+});
+
+test("a cluster writes nothing to a new bucket before its copy has finished", async () => {
+  const [bucket, target] = [newBucket(), newBucket()];
+  await using cluster = await startTiered(bucket, ["a"]);
+  const copyFiles = (kind: string) => cpSync(join(bucket.folder, kind), join(target.folder, kind), { recursive: true });
+  await restart(cluster, () => copyFiles("manifests"), { "bucket.url": target.url });
+  const before = objectsOf(target);
+  await write(cluster, "orders", "b");
+  expect((await afterRounds(cluster)).problem).toContain(`First copy all objects from "${bucket.url}"`);
+  expect(objectsOf(target)).toEqual(before);
+  copyFiles("packs");
+  await writeToBucket(cluster, "c");
+  expect(await recordsInBucket(target)).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("an old snapshot of the disk writes nothing, and the right disk continues", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  const useOldDisk = await cluster.copyDisk(1);
+  await writeToBucket(cluster, "b");
+  await cluster.stop(1);
+  const useRightDisk = await cluster.copyDisk(1);
+  const before = objectsOf(bucket);
+  await restart(cluster, useOldDisk);
+  await write(cluster, "orders", "on the old disk");
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "ahead" });
+  expect((await cli(cluster, "doctor")).out).toContain("is newer than the disks");
+  await restart(cluster, () => {});
+  await restart(cluster, useRightDisk);
+  expect(objectsOf(bucket).filter((name) => name.startsWith("packs"))).toEqual(before.filter((name) => name.startsWith("packs")));
+  await writeToBucket(cluster, "c");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+  expect(bucketOf(cluster).health).toMatchObject({ state: "copying", lostTopicCount: 0 });
+});
+
+test("the right disk takes the bucket back after an old one has taken it over", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  const useOldDisk = await cluster.copyDisk(1);
+  await writeToBucket(cluster, "b");
+  await cluster.stop(1);
+  const useRightDisk = await cluster.copyDisk(1);
+  await restart(cluster, useOldDisk);
+  await takeOver(cluster);
+  await writeToBucket(cluster, "on the old disk");
+  await restart(cluster, useRightDisk);
+  await takeOver(cluster);
+  await writeToBucket(cluster, "c");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+  expect(await recordsInBucket(bucket)).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("a clone that obeys the advice of its start leaves the original alone", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  await using clone = await cloneOf(cluster);
+  const advice = `Start with "--bucket ${bucket.url} --restore-copy"`;
+  await expect(clone.start(1, { "bucket.url": "" })).rejects.toThrow(advice);
+  await clone.start(1, { "bucket.url": bucket.url, "bucket.restore.copy": "true" });
+  expect(await read(clone, "orders")).toEqual(["0:a"]);
+  await output(clone, "topic delete orders --yes");
+  expect(await afterRounds(clone)).toMatchObject({ state: "fenced", fenceReason: "copy-flag" });
+  expect((await cli(clone, "bucket take-over --yes")).error).toContain("Restart the nodes without that flag");
+  await writeToBucket(cluster, "b");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b"]);
+});
+
+test("the original takes the bucket back from a clone that was faster, also after a failed attempt", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  await cluster.stop(1);
+  await using clone = await newBucket().start(ADMIN);
+  await clone.stop(1);
+  clone.replaceDisk(1);
+  await copyFolder(cluster.disk(1), clone.disk(1), "");
+  await clone.start(1, { "bucket.url": bucket.url });
+  await output(clone, "topic delete orders --yes");
+  await copyAll(clone);
+  await cluster.start(1);
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "ahead" });
+  {
+    using _ = spyOn(DirectoryStore.prototype, "create").mockRejectedValue(new IoFailed("write", "a manifest", "EIO"));
+    expect(await bucketOf(cluster).takeOver(deadlineOf(cluster))).toMatchObject({ ok: false });
+  }
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "ahead" });
+  await takeOver(cluster);
+  await writeToBucket(cluster, "b");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b"]);
+});
+
+test("one confirmed command takes the bucket back from a restore, whatever that cluster has deleted", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a", "b"]);
+  await using intruder = await bucket.restore();
+  await writeToBucket(intruder, "of the intruder");
+  await using admin = await adminOf(intruder);
+  await admin.deleteRecords([{ topic: "orders", partition: 0, offset: 2 }]);
+  await copyAll(intruder);
+  await write(cluster, "orders", "c", "d");
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "taken-over" });
+  expect((await cli(cluster, "doctor")).out).toContain("barnabas bucket take-over");
+  expect(await cli(cluster, "bucket take-over")).toMatchObject({ code: 64, error: expect.stringContaining("Any other cluster") });
+  expect(await output(cluster, "bucket take-over --yes")).toContain("writes to");
+
+  await writeToBucket(cluster, "e");
+  const expected = ["0:a", "1:b", "2:c", "3:d", "4:e"];
+  expect(await recordsInBucket(bucket)).toEqual(expected);
+  await write(intruder, "orders", "late");
+  expect(await afterRounds(intruder)).toMatchObject({ state: "fenced", fenceReason: "taken-over" });
+  destroy(intruder);
+  await restoreTopic(cluster, { topic: "orders", as: "theirs" });
+  expect(await read(cluster, "theirs")).toEqual(["0:a", "1:b", "2:of the intruder"]);
+  valueOf(await bucketOf(cluster).confirm(null, deadlineOf(cluster)));
+  await passHours(cluster, 30);
+  expect(await read(cluster, "orders")).toEqual(expected);
+});
+
+test("a cluster takes the bucket back after its own manifests have expired", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  await write(cluster, "orders", "b");
+  const ownManifest = bucket.files("manifests").at(-1)!;
+  await using intruder = await bucket.restore();
+  await writeToBucket(intruder, "of the intruder");
+  await passHours(intruder, 30);
+  expect(bucket.files("manifests")).not.toContain(ownManifest);
+  await takeOver(cluster);
+  await writeToBucket(cluster, "c");
+  expect(await recordsInBucket(bucket)).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("a read-only copy keeps its records while its URL leads elsewhere, and gives them up only when asked", async () => {
+  const [bucket, foreign] = [newBucket(), newBucket()];
+  await (await startTiered(foreign, ["foreign"])).stop(1);
+  await (await startTiered(bucket, ["a"])).stop(1);
+  await using copy = await bucket.copy(ADMIN);
+  await restart(copy, () => swap(bucket, foreign));
+  expect(await afterRounds(copy)).toMatchObject({ state: "read-only", lackingTopicCount: 1 });
+  swap(bucket, foreign);
+  expect(await afterRounds(copy)).toMatchObject({ lackingTopicCount: 0 });
+  expect(await read(copy, "orders")).toEqual(["0:a"]);
+  swap(bucket, foreign);
+  await afterRounds(copy);
+  await output(copy, "bucket confirm --yes");
+  expect(await read(copy, "orders")).toEqual([]);
+});
+
+test.each([-2 * DAY_MS, 2 * DAY_MS])("a clock that is wrong by %d ms for a moment does not end the undo time", async (errorMs) => {
+  await using cluster = await newBucket().start();
+  await using admin = await adminOf(cluster);
+  await admin.createTopics([{ name: "orders", partitions: 1 }]);
+  await write(cluster, "orders", "a");
+  await copyAll(cluster);
+  await admin.deleteTopics(["orders"]);
+  await passHours(cluster, 2);
+  for (const [at, aheadMs] of [errorMs, 0, errorMs, 0].entries()) {
+    if (at < 2) cluster.setClockAhead(1, aheadMs);
+    else await restart(cluster, () => cluster.setClockAhead(1, aheadMs));
+    await admin.createTopics([{ name: `causes-manifest-${at}`, partitions: 1 }]);
+    for (let count = 0; count < 2; count++) await copyAll(cluster);
+  }
+  await restoreTopic(cluster, { topic: "orders", as: "orders" });
+  expect(await read(cluster, "orders")).toEqual(["0:a"]);
+});
+
+test("deleted records expire in an idle cluster that restarts every few hours", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, withOrders);
+  await using admin = await adminOf(cluster);
+  await write(cluster, "orders", "secret");
+  await copyAll(cluster);
+  await admin.deleteTopics(["orders"]);
+  for (let count = 0; count < 5; count++) {
+    await copyAll(cluster);
+    await passHours(cluster, 6);
+    cluster.kill(1);
+    await cluster.start(1);
+  }
+  await copyAll(cluster);
+  expect([bucket.has("secret"), (await statusOf(cluster)).contents!.deletions]).toEqual([false, []]);
+});
+
+test("a manifest that takes the place of a vanished one is not trusted", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  // The first attempt fails, and arrives only after its successor has been removed.
+  let late: { readonly key: string; readonly bytes: Uint8Array } | undefined;
+  {
+    using _ = spyOn(DirectoryStore.prototype, "create").mockImplementation((key, bytes) => {
+      late = { key, bytes };
+      return Promise.reject(new IoFailed("write", key, "EIO"));
+    });
+    await write(cluster, "orders", "b");
+    await round(cluster);
+  }
+  await writeToBucket(cluster, "c");
+  const path = join(bucket.folder, late!.key);
+  expect(bucket.files("manifests").at(-1)).toBe(path);
+  destroy(cluster);
+  const original = readFileSync(path);
+  writeFileSync(path, late!.bytes);
+  await cluster.start(1);
+  await afterRounds(cluster);
+  writeFileSync(path, original);
+  await writeToBucket(cluster, "d");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d"]);
+});

@@ -1,6 +1,6 @@
 /** Backups and restores between real nodes in this process: with the command line, and with faults. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { NODE_CALLER } from "../../lib/broker/mod.ts";
 import { createBackup, restoreBackup, type TransferProgress, verifyBackup } from "../../lib/transfer/mod.ts";
 import { openCluster } from "../../lib/client/mod.ts";
@@ -102,6 +102,7 @@ test("a further backup copies only new records, and the earlier one still has a 
   await produce(broker, "orders", ["c"]);
   await cli(broker, "topic", "delete", "doomed", "--yes");
   writeFileSync(`${directory}/records/2-1.log`, "left by an interrupted backup");
+  writeFileSync(`${directory}/removable.json`, JSON.stringify({ removable: ["2"] }));
   expect(JSON.parse((await cli(broker, "backup", directory, "--json")).out)).toMatchObject({ number: 2, topicCount: 1, recordCount: 3 });
   expect(files()).toEqual(["1-1.log", "1-2.log", "2-1.log"]);
   expect((await cli(broker, "restore", directory, "--topic", "doomed")).error).toContain("Backup 2 lacks these topics: doomed");
@@ -188,6 +189,21 @@ test("a backup has the latest value of a key whose old value compaction removes 
   await using other = await startBroker();
   expect(await cli(other, "restore", directory)).toMatchObject({ code: 0 });
   expect(await contentOf(at(other), "state", 3)).toMatchObject({ end: 4, records: [{ offset: 1 }, { offset: 2 }, { offset: 3 }] });
+});
+
+test("a backup keeps the files of a manifest that is missing, so that it can be put back", async () => {
+  await using broker = await startBroker({ topics: ["orders", "doomed"] });
+  const directory = newDirectory();
+  await produce(broker, "doomed", ["d"]);
+  await cli(broker, "backup", directory);
+  await cli(broker, "topic", "delete", "doomed", "--yes");
+  await produce(broker, "orders", ["a"]);
+  renameSync(`${directory}/backup-1.json`, `${directory}/.away`);
+  const { out, error } = await cli(broker, "backup", directory);
+  expect(out + error).toContain("Kept 1 of the files");
+  renameSync(`${directory}/.away`, `${directory}/backup-1.json`);
+  expect(await cli(broker, "restore", directory, "--topic", "doomed", "--number", "1")).toMatchObject({ code: 0 });
+  expect(await contentOf(at(broker), "doomed", 0)).toMatchObject({ end: 1 });
 });
 
 test("a backup and a restore survive the death of the leader and an interruption, also beyond offset 2^32", async () => {

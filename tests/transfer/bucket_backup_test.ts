@@ -32,6 +32,7 @@ test("backups in S3 share files, are pruned and verified, and survive a lost rep
   await createBackup(taskIn("shop"), cluster, ALL);
   await produce(broker, "orders", ["last"]);
   s3.objects.set("shop/records/2-7.log", new Uint8Array(1));
+  s3.objects.set("shop/removable.json", new TextEncoder().encode(JSON.stringify({ removable: ["2"] })));
   expect(await createBackup(taskIn("shop/"), cluster, { ...ALL, keep: 1 })).toMatchObject({ number: 2, recordCount: 13 });
   expect(keysIn("shop/")).toEqual(["backup-2.json", "records/1-1.log", "records/1-2.log", "records/2-1.log"]);
 

@@ -53,8 +53,13 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
       throw new TransferFailed(`Cannot back up to "${directory.path}": it has backups of another cluster. Use a new directory`);
     }
     // Removes the files of an interrupted backup.
-    await directory.remove([]);
-    const [number, createdAtMs] = [Math.max(earlier[0]?.number ?? 0, damaged[0] ?? 0) + 1, io.clock.wall()];
+    const unknownCount = await directory.remove([]);
+    if (unknownCount > 0) {
+      session.notes.say(
+        `Kept ${unknownCount} of the files in "${directory.path}/records" that no backup uses. If a "backup-NUMBER.json" is missing, put it back`,
+      );
+    }
+    const [number, createdAtMs] = [await directory.begin(), io.clock.wall()];
     const content = await copyCluster({ ...session, directory, number, isFull: options.isFull }, options.topics, earlier);
     const scope = options.topics.length === 0 ? "cluster" : "topics";
     const manifest: Manifest = { number, clusterId, createdAtMs, scope, ...content, notes: session.notes.sentences };

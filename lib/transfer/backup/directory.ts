@@ -18,7 +18,12 @@ const READ_BYTES = 2 * 1024 * 1024;
 const MANIFEST = /^backup-([1-9]\d{0,8})\.json$/;
 /** Begins with the number of the backup that has written the file. Only this backup and later ones use it. */
 const RECORD_FILE = /^\d+-\d+\.log$/;
-const OTHER_ENTRIES = ["lock", "locks", "records", "manifest.tmp", "lost+found"];
+/**
+ * Lists the record files that may be removed unless a manifest uses them, by name or by the number of their backup. It exists only during a
+ * backup, and after its interruption. Other files stay, because their manifest may only be missing.
+ */
+const REMOVABLE = "removable.json";
+const OTHER_ENTRIES = [REMOVABLE, "lock", "locks", "records", "manifest.tmp", "lost+found"];
 /** The folders that a cluster writes to its bucket. */
 const CLUSTER_ENTRIES = ["manifests", "packs"];
 /** A scheme or a host, as in `gs://bucket` or `me@host:path`. One letter is a drive of Windows, and `10:30` is a time. */
@@ -152,21 +157,50 @@ export class BackupDirectory {
     const before = (await this.catalog()).manifests;
     const after = pruned(before, keep);
     checkPruning(before, after);
+    await this.#allowRemoval(before.filter((manifest) => !after.includes(manifest)).flatMap(namesOf));
     for (const manifest of after) if (!before.includes(manifest)) await this.commit(manifest);
     await this.remove(before.map(({ number }) => number).filter((number) => !after.some((one) => one.number === number)));
     return after;
   }
 
-  /** Removes these backups, and all files that no other backup can use. Needs the lock. */
-  async remove(numbers: readonly number[]): Promise<void> {
-    const { manifests, damaged } = await this.catalog();
-    const staying = manifests.filter(({ number }) => !numbers.includes(number));
-    const used = new Set(staying.flatMap(({ topics }) => filesOf(topics).map(({ name }) => name)));
+  /** Returns the number of a new backup, and lets its files be removed if it does not complete. Needs the lock. */
+  async begin(): Promise<number> {
+    const used = [...await this.numbers(), ...(await this.#recordFiles()).map((name) => parseInt(name))];
+    const number = used.reduce((a, b) => Math.max(a, b), 0) + 1;
+    await this.#allowRemoval([String(number)]);
+    return number;
+  }
+
+  /**
+   * Removes these backups with the files that no other one can use, and the files of interrupted work. Needs the lock.
+   * @returns the number of files that stay although no manifest explains them.
+   */
+  async remove(numbers: readonly number[]): Promise<number> {
+    const [{ manifests, damaged }, files] = [await this.catalog(), await this.#recordFiles()];
+    const isRemoved = ({ number }: Manifest) => numbers.includes(number);
+    const ofDamaged = files.filter((name) => damaged.some((number) => numbers.includes(number) && parseInt(name) <= number));
+    const removable = new Set([...await this.#removable(), ...manifests.filter(isRemoved).flatMap(namesOf), ...ofDamaged]);
+    const used = new Set(manifests.filter((manifest) => !isRemoved(manifest)).flatMap(namesOf));
     const lastDamaged = damaged.find((number) => !numbers.includes(number)) ?? 0;
-    const unused = (await this.#list("records/")).filter((name) =>
-      RECORD_FILE.test(name) && !used.has(name) && parseInt(name) > lastDamaged
-    );
-    await this.#files.remove(numbers.map((number) => `backup-${number}.json`), unused.map((name) => `records/${name}`));
+    const unused = files.filter((name) => !used.has(name) && parseInt(name) > lastDamaged);
+    const removed = unused.filter((name) => removable.has(name) || removable.has(String(parseInt(name))));
+    await this.#files.remove(numbers.map((number) => `backup-${number}.json`), removed.map((name) => `records/${name}`));
+    if ((await this.#list("")).includes(REMOVABLE)) await this.#files.remove([REMOVABLE], []);
+    return unused.length - removed.length;
+  }
+
+  async #allowRemoval(entries: readonly string[]): Promise<void> {
+    if (entries.length === 0) return;
+    const removable = [...new Set([...await this.#removable(), ...entries])];
+    await this.#files.commit(REMOVABLE, new TextEncoder().encode(JSON.stringify({ removable })));
+  }
+
+  async #removable(): Promise<readonly string[]> {
+    return parsed(new TextDecoder().decode(await this.#files.read(REMOVABLE) ?? new Uint8Array())).removable ?? [];
+  }
+
+  async #recordFiles(): Promise<readonly string[]> {
+    return (await this.#list("records/")).filter((name) => RECORD_FILE.test(name));
   }
 
   /** Returns the copy of a partition as a `Log`. */
@@ -242,7 +276,9 @@ export class BackupDirectory {
 const isBadSector = (error: unknown): boolean => error instanceof IoFailed && error.code === "EIO";
 const crcOf = (backup: Manifest): number => crc32c(new TextEncoder().encode(JSON.stringify(backup)));
 
-function parsed(text: string): { readonly format?: number; readonly crc?: number; readonly backup?: Manifest } {
+function parsed(
+  text: string,
+): { readonly format?: number; readonly crc?: number; readonly backup?: Manifest; readonly removable?: string[] } {
   try {
     return JSON.parse(text) ?? {};
   } catch (error) {
@@ -250,3 +286,5 @@ function parsed(text: string): { readonly format?: number; readonly crc?: number
     throw error;
   }
 }
+
+const namesOf = ({ topics }: Manifest): readonly string[] => filesOf(topics).map(({ name }) => name);

@@ -637,7 +637,8 @@ async function register(
       ? await attempt.unlessInterrupted(membership.register(registration, attempt.deadline))
       : await attempt.untilAnswered((deadline) => membership.register(registration, deadline));
   }
-  storage.beginBackgroundWork(); // Clients can write from now on, and the wait for other brokers in the next step may be long.
+  // Clients can write from now on, and the wait for other brokers in the next step may be long.
+  storage.beginBackgroundWork((topicId) => controller.image.topicById(topicId) !== null || controller.image.deletedTopics.has(topicId));
   if (isReplacement) logCopying(io.clock, controller, nodeId);
   return membership;
 }

@@ -246,6 +246,10 @@ export class NodeStorage implements Storage {
     await this.#io.deadlines.guard(deadline, { path: directory }, this.#pendingDeletions.vacate(directory, this.#retire(log)));
   }
 
+  get unknownDirectories(): readonly string[] {
+    return this.#pendingDeletions.unknown;
+  }
+
   /** Identity of the data directory. */
   get identity(): DirectoryMeta {
     return this.#claim.meta;
@@ -384,15 +388,16 @@ export class NodeStorage implements Storage {
   /**
    * Starts the background tasks: segment writes, checkpoints, retention, compaction, and the search for and repair of damage.
    * This is a separate step to keep startup fast. Until this call, new records go only to the WAL.
+   * @param isKnownTopic returns whether the metadata has a topic or its deletion. The directories of other topics stay.
    */
-  beginBackgroundWork(): void {
+  beginBackgroundWork(isKnownTopic: (topicId: Uuid) => boolean = () => true): void {
     this.#worksInBackground = true;
     this.#writeback.look();
     this.#checkpoint.begin();
     this.#maintenance.start();
     // A checkpoint writes the buffered records to their segments, which frees their memory.
     this.#io.onIdle?.(() => this.#writeback.bytes > 0 && void this.#checkpoint.run());
-    this.inspected = this.#inspect();
+    this.inspected = this.#inspect(isKnownTopic);
     this.#repairs.start();
     this.#scrubber.start();
   }
@@ -413,7 +418,7 @@ export class NodeStorage implements Storage {
    * Reports missing or short segments, and removes files that no log needs. Runs in the background, so that the start does not wait for
    * thousands of files.
    */
-  async #inspect(): Promise<void> {
+  async #inspect(isKnownTopic: (topicId: Uuid) => boolean): Promise<void> {
     await this.#checkpoint.confirm();
     for (const log of [...this.#logs.values()]) {
       if (this.#closing) return;
@@ -423,7 +428,7 @@ export class NodeStorage implements Storage {
         log.takeOffline(error instanceof Error ? error.message : String(error));
       }
     }
-    await this.#pendingDeletions.sweep().catch((cause: unknown) => {
+    await this.#pendingDeletions.sweep(isKnownTopic).catch((cause: unknown) => {
       this.#settings.log("warn", "Cannot remove files that were deleted before the start: the next start tries again", {
         cause: String(cause),
       });

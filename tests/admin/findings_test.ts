@@ -179,6 +179,7 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["an offline replica", cluster(node(1, { offlineReplicas: DAMAGED })), ["error replicas-offline 1"]],
   ["records without an intact copy", second({ lostRecords: DAMAGED }), ["error records-damaged 2"]],
   ["records that wait for their repair", second({ unrepairedRecords: DAMAGED }), ["warning records-damaged 2"]],
+  ["logs that the metadata lacks", second({ unknownLogs: { count: 1, examples: ["topics/a/0"] } }), ["warning unknown-logs 2"]],
   ["records that were set aside", second({ setAside: DAMAGED }), ["error records-set-aside 2"]],
   ["an old copy that was noticed too late", second({ oldCopyWitnesses: [3] }), ["error old-copy-used 3"]],
   ["lost partitions", second(newer({ lost: MANY })), ["error partitions-lost 3"]],

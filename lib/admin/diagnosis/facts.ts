@@ -89,6 +89,8 @@ export interface BrokerFacts {
   readonly setAside?: Sample<PartitionProblem>;
   /** Nodes that have noticed an old copy too late, as far as this node knows. Older versions leave it out. */
   readonly oldCopyWitnesses?: readonly number[];
+  /** Folders in the data directory whose partitions the metadata does not know. Older versions leave it out. */
+  readonly unknownLogs?: Sample<string>;
   readonly unloadableGroups: Sample<PartitionProblem>;
   readonly unloadableTransactions: Sample<PartitionProblem>;
   readonly transactions: TransactionFacts;

@@ -32,6 +32,7 @@ export const FINDING_IDS = [
   "records-damaged",
   "old-copy-used",
   "records-set-aside",
+  "unknown-logs",
   "partitions-lost",
   "partitions-leaderless",
   "partitions-under-min-isr",

@@ -1,10 +1,11 @@
 /** The facts and findings about records that were set aside, and about old copies of disks (decision 95). */
 import type { Services } from "../../broker/mod.ts";
+import { uuidToBytes } from "../../protocol/mod.ts";
 import { isInternalTopic } from "../../state/mod.ts";
 import { type BrokerFacts, sampleOf } from "./facts.ts";
 import { type Finding, fix, nodesText, sampleText } from "./finding.ts";
 
-type Facts = Required<Pick<BrokerFacts, "setAside" | "oldCopyWitnesses">>;
+type Facts = Required<Pick<BrokerFacts, "setAside" | "oldCopyWitnesses" | "unknownLogs">>;
 
 /** Returns the files that this node reports, with the current names of their topics. */
 export function reportedFiles({ storage, controller: { image } }: Services) {
@@ -21,7 +22,16 @@ export function setAsideFacts(services: Services): Facts {
   const ranges = files.map(({ topic, partition, startOffset, endOffset }) => (
     { partition: `${topic}:${partition}`, cause: `offsets ${startOffset} to ${endOffset - 1}` }
   ));
-  return { setAside: sampleOf(ranges), oldCopyWitnesses: oldCopyWitnesses(services) };
+  return { setAside: sampleOf(ranges), oldCopyWitnesses: oldCopyWitnesses(services), unknownLogs: sampleOf(unknownLogs(services)) };
+}
+
+/** Returns the folders of the partitions that the metadata does not have, and has not deleted. */
+function unknownLogs({ storage, controller: { image } }: Services): readonly string[] {
+  const logs = [...storage.logs()].filter(({ topicId, partition }) =>
+    image.topicById(topicId)?.partitions[partition] === undefined && !image.deletedTopics.has(topicId)
+  );
+  const folders = logs.map(({ topicId, partition }) => `${uuidToBytes(topicId).toHex()}/${partition}`);
+  return [...folders, ...storage.unknownDirectories].map((folder) => `topics/${folder}`);
 }
 
 const LIST = fix("List the records that the nodes have set aside", "barnabas set-aside list");
@@ -45,6 +55,20 @@ export function* setAsideFindings(
         fix("Start all nodes with their data, and wait until they are in sync. They set aside the records that the partitions have lost"),
         LIST,
         fix("Repeat the lost changes, and export the records that you need. Then confirm the loss", "barnabas set-aside delete"),
+      ],
+    };
+  }
+  for (const { id, unknownLogs } of brokers) {
+    if (unknownLogs === undefined || unknownLogs.count === 0) continue;
+    yield {
+      id: "unknown-logs",
+      severity: "warning",
+      nodes: [id],
+      problem: `The data directory of node ${id} has ${sampleText(unknownLogs, "partition folder")} that the metadata does not know`,
+      impact: "Clients cannot read these records. A part of the directory may come from an older copy. The folders stay",
+      fixes: [
+        fix('If "checkpoint", "wal" or "raft" were replaced, stop the node, copy its data directory, and put the latest ones back'),
+        fix("Otherwise, move the folders out of the data directory, and restart the node"),
       ],
     };
   }

@@ -5,6 +5,7 @@
  * A partition can be reassigned to this node while its old log is being deleted. The new log then waits until the directory is free.
  */
 import { Closed, type Io, IoFailed, type Timer } from "../../io/mod.ts";
+import type { Uuid } from "../../protocol/mod.ts";
 import { StorageFailed } from "../errors.ts";
 import type { StoredLog } from "../log/partition_log.ts";
 import { isUuidDirectory, uuidOfDirectory } from "../directory/data_directory.ts";
@@ -18,6 +19,8 @@ const RENAMES_PER_TURN = 100;
 const LISTED_MAX = 100;
 
 export class PendingDeletions {
+  /** The directories without a log that the sweep has kept, relative to the folder of the topics. */
+  readonly unknown: string[] = [];
   readonly #io: Io;
   readonly #log: StorageLog;
   readonly #topicsDirectory: string;
@@ -177,18 +180,22 @@ export class PendingDeletions {
 
   /**
    * Removes leftover directories of logs that were deleted before the last restart.
-   * This includes directories without the `.deleted` suffix, because a power loss can undo the rename.
+   * A power loss can undo the rename to `.deleted`. But a directory also has no log if the checkpoint and the WAL are older than it.
+   * So it stays unless the metadata knows its topic.
    */
-  async sweep(): Promise<void> {
+  async sweep(isKnownTopic: (topicId: Uuid) => boolean): Promise<void> {
     for (const { name: topic, kind } of await this.#list(this.#topicsDirectory)) {
       if (this.#stopped) return;
       if (kind !== "directory" || !isUuidDirectory(topic)) continue;
       const path = `${this.#topicsDirectory}/${topic}`;
       for (const { name, kind } of await this.#list(path)) {
         if (kind !== "directory") continue;
-        if (!/^\d+\.\d+\.deleted$/.test(name) && (!/^\d+$/.test(name) || this.#isUsed(topic, name))) continue;
+        const isRenamed = /^\d+\.\d+\.deleted$/.test(name);
+        if (!isRenamed && (!/^\d+$/.test(name) || this.#isUsed(topic, name))) continue;
         // A deletion in progress may not be durable yet, and a write to its files may still run.
-        if (!this.#vacating.has(`${path}/${name}`)) await this.#removeDirectory(`${path}/${name}`);
+        if (this.#vacating.has(`${path}/${name}`)) continue;
+        if (isRenamed || isKnownTopic(uuidOfDirectory(topic))) await this.#removeDirectory(`${path}/${name}`);
+        else this.unknown.push(`${topic}/${name}`);
       }
     }
   }

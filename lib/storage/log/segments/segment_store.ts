@@ -241,7 +241,8 @@ export class SegmentStore {
     this.#mayExist = true; // An interrupted large commit can leave a directory for a log without records.
     this.#starts = logFilesIn(entries).starts;
     for (const { name, kind } of entries) {
-      if (kind !== "file" || name.endsWith(START_SUFFIX)) continue;
+      // Files with other names may be copies that an operator has made.
+      if (kind !== "file" || !/^\d{20}\.(log|index|timeindex|txnindex|log\.swap)$/.test(name)) continue;
       const base = /^(\d{20})\.(log|index|timeindex|txnindex)$/.exec(name)?.[1];
       if (base !== undefined && known.has(Number(base))) {
         if (name.endsWith(".log")) bases.add(Number(base));

@@ -148,6 +148,7 @@ export class RaftState {
 
   /** Replaces the whole state by the leader's snapshot. */
   install(meta: SnapshotMeta, data: Uint8Array): void {
+    invariant(meta.index > this.commit, "only a snapshot with all committed entries replaces the log");
     this.log.reset(meta, data);
     this.voters.reset(meta);
     this.commit = this.#applied = this.#submittedIndex = meta.index;

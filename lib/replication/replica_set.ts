@@ -2,7 +2,7 @@
  * The partitions that this node hosts. Opens, configures, updates and closes them when the metadata changes.
  */
 import type { TopicConfig } from "../config/mod.ts";
-import type { Io, Timer } from "../io/mod.ts";
+import { invariant, type Io, type Timer } from "../io/mod.ts";
 import { type NodeId, type TopicIdPartition, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import { type MetadataDelta, type MetadataImage, type PartitionImage, type TopicImage, versionLevel } from "../state/mod.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";
@@ -325,6 +325,7 @@ export class ReplicaSet implements Partitions {
   #delete(log: PartitionLog): void {
     const { io, storage } = this.#dependencies;
     const id = { topicId: log.topicId, partition: log.partition };
+    invariant(this.#byId.get(id.topicId)?.partitions[id.partition] === undefined, "the log of a hosted partition is never deleted");
     const deletion = storage.deleteLog(id, io.deadlines.in("storage.deleteLog", DELETE_MS)).catch((error: unknown) => {
       this.#warn("Cannot delete a log. The next start tries again", { ...id, cause: String(error) });
     }).finally(() => this.#deletions.delete(deletion));

@@ -5,7 +5,7 @@
  *
  * Sources: KIP-58 (lag), KIP-354 (max lag), KIP-534 (delete horizon).
  */
-import { type Io, IoFailed } from "../../io/mod.ts";
+import { invariant, type Io, IoFailed } from "../../io/mod.ts";
 import { type Int64, INT64_MAX, minInt64, subtractInt64 } from "../../protocol/mod.ts";
 import { BATCH_HEADER_BYTES, type BatchHeader, hasValidCrc, isControl, lastOffsetOf, readBatchHeader } from "../../protocol/records/mod.ts";
 import { fillerFor } from "./compacted_batch.ts";
@@ -70,6 +70,7 @@ export function planCompaction(log: StoredLog, nowMs: number): CompactionPlan | 
 export async function compact(io: Io, settings: StorageSettings, plan: CompactionPlan, nowMs: number): Promise<void> {
   const { log, segments, endOffset, truncations } = plan;
   if (log.truncations !== truncations) return;
+  invariant(endOffset <= log.highWatermark, "only committed records make older ones obsolete");
   const decoder = new CompactionDecoder(io, settings.decompressedBytesMax);
   await log.flush();
   try {

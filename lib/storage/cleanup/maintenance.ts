@@ -2,7 +2,7 @@
  * Periodically deletes old segments (retention by age and size), compacts logs and forgets inactive producers. Retention deletes whole
  * segments, oldest first, and only records below the high watermark. Followers leave retention to their leader (decision 92).
  */
-import { expiryTime, type Io, type Timer } from "../../io/mod.ts";
+import { expiryTime, invariant, type Io, type Timer } from "../../io/mod.ts";
 import { compact, planCompaction } from "./compaction.ts";
 import { CorruptLog } from "../errors.ts";
 import type { StoredLog } from "../log/partition_log.ts";
@@ -212,6 +212,11 @@ export class Maintenance {
     // The leader's segments begin at other offsets. A file can only be deleted after the log has rolled.
     if (isFollower && logStartOffset > (segments.at(-1)?.base ?? Infinity)) log.roll();
     let start = isFollower ? logStartOffset : retentionStart(log, nowMs, careful ? 1 : Infinity);
+    const { cleanupPolicy, localRetention } = log.settings;
+    invariant(
+      start <= logStartOffset || cleanupPolicy.delete && localRetention === undefined,
+      "retention applies only by the topic's policy",
+    );
     if (replication !== null && start > logStartOffset) {
       this.#dependencies.io.coveragePoint("storage.retention");
       // A slow follower must not delay the other logs.

@@ -120,6 +120,9 @@ function Figures({ health, undoMs, contents }: Status) {
       <AgeStat health={health} />
       {contents && (
         <>
+          <Stat label="Complete up to" hint="a restore has all earlier changes">
+            {typeof contents.completeAtMs === "number" ? formatTime(contents.completeAtMs) : "Unknown"}
+          </Stat>
           <Stat label="Size" hint={`in ${plural(contents.objectCount, "object")}`}>{formatBytes(contents.bytes)}</Stat>
           <Stat label="Topics" hint="with internal">{formatCount(contents.topicCount)}</Stat>
           <Stat label="Deletions stay" hint="bucket.undo.ms">{formatDuration(undoMs)}</Stat>

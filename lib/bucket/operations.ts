@@ -35,7 +35,8 @@ export class OperatorRequests {
       if (restore?.source) return [{ topic, phase: "filling", ...this.#restorer.progressOf(topicId) }];
       return restore?.isUnconfirmed ? [{ topic, phase: "unconfirmed", bytesLeft: 0, problem: this.#restorer.skippedIn(topicId) }] : [];
     });
-    const contents = manifests && contentsOf(store.url, manifests.catalog);
+    const stored = manifests && contentsOf(store.url, manifests.catalog);
+    const contents = stored && { ...stored, completeAtMs: manifests.completeAtMs };
     const lackingTopics = [...this.#writer.lacking].flatMap((topicId) => controller.image.topicById(topicId)?.name ?? []);
     return { health: this.#health(), undoMs: undoMs(this.#context), contents, restores, lackingTopics, verification: this.#verification };
   }

@@ -49,6 +49,11 @@ export interface BucketContents {
   readonly manifestNumber: number;
   /** Time of the latest manifest. An idle cluster writes none. */
   readonly writtenAtMs: number;
+  /**
+   * A restore has all changes from before this time. Null if no complete copy is known. The manifests of an idle cluster show the time of
+   * its last change. Older versions leave it out.
+   */
+  readonly completeAtMs?: number | null;
   /** Number and size of the objects with records, including those that are only kept to undo deletions. */
   readonly objectCount: number;
   readonly bytes: number;

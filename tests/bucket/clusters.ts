@@ -3,13 +3,15 @@ import { afterEach, expect } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { BucketStatus, TopicToRestore } from "../../lib/bucket/mod.ts";
+import { type BucketStatus, readCatalog, type TopicToRestore } from "../../lib/bucket/mod.ts";
 import { Admin, Consumer, Producer } from "../../lib/connect.ts";
+import { createRealIo } from "../../lib/io/real/mod.ts";
 import type { Row } from "../../lib/state/mod.ts";
 import { type ClusterOptions, TestCluster } from "../support/cluster.ts";
 import { ownFolder, removeFolder } from "../support/own_folder.ts";
 
 const ROUNDS_MAX = 50;
+const io = createRealIo({ onFatal: (error) => expect.unreachable(String(error)) });
 
 export class TestBucket {
   readonly folder = ownFolder("barnabas-bucket-");
@@ -26,6 +28,10 @@ export class TestBucket {
 
   copy(settings: Readonly<Record<string, string>> = {}): Promise<TestCluster> {
     return this.start({ "bucket.restore.copy": "true", ...settings });
+  }
+
+  async catalog(): ReturnType<typeof readCatalog> {
+    return await readCatalog(io, await io.openObjectStore({ url: this.url }));
   }
 
   /** Returns the paths in ascending order. */

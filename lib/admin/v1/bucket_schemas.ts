@@ -58,6 +58,7 @@ export const BucketContents = z.object({
   clusterId: text("Cluster that has written the latest manifest", "5L6g3nShT-eMCtK--X86sw"),
   manifestNumber: count("Number of the latest manifest", 42),
   writtenAtMs: time("Time of the latest manifest. An idle cluster writes none"),
+  completeAtMs: time("A restore has all changes from before this time; null if no complete copy is known").nullable().optional(),
   objectCount: count("Number of objects with records, including those that are only kept to undo deletions"),
   bytes: count("Size of these objects", 65536),
   userCount: count("Number of users"),

@@ -21,6 +21,7 @@ export function contentsOf(url: string, { header, packs, topics, entries, deleti
     clusterId: header.clusterId,
     manifestNumber: header.number,
     writtenAtMs: header.atMs,
+    completeAtMs: header.complete?.atMs ?? null,
     objectCount: packs.size,
     bytes: sizeOf(packs.values()),
     topics: stored.sort((a, b) => a.name < b.name ? -1 : 1),

@@ -161,6 +161,13 @@ export interface Snapshot {
   readonly runMs?: number;
 }
 
+export interface Completeness {
+  /** The catalog has all changes from before this time. */
+  readonly atMs: number;
+  /** Whether that is the time of the manifest's own round, so that no known change was left out. */
+  readonly isCurrent: boolean;
+}
+
 export interface ManifestHeader {
   /** Counts the manifests of a bucket, from 1. */
   readonly number: number;
@@ -179,4 +186,6 @@ export interface ManifestHeader {
   readonly clusterId: Uuid;
   /** The Raft term of the controller, and a random id of its process. Absent in the manifest with which a restore takes over. */
   readonly writer?: { readonly term: number; readonly id: Uuid };
+  /** Absent before the first complete copy, and in the manifests of older versions. */
+  readonly complete?: Completeness;
 }

@@ -3,7 +3,7 @@
  * the catalog may have changes that the bucket lacks: drop this object, and load the catalog again.
  */
 import type { Catalog, Draft } from "../catalog/catalog.ts";
-import type { Change, ManifestHeader } from "../catalog/types.ts";
+import type { Change, Completeness, ManifestHeader } from "../catalog/types.ts";
 import { StepFailed } from "../errors.ts";
 import { latestHeader, type Loaded } from "./load.ts";
 import { checksumOf, encodeHeader, encodeManifest, HEADER_AT } from "./manifest.ts";
@@ -27,6 +27,8 @@ export class ManifestLog {
   #latest: ManifestHeader | null;
   /** Whether the manifests in the bucket add up to `catalog`. */
   #isContinuous: boolean;
+  /** For the header of the next manifest. */
+  #complete: Completeness | undefined;
 
   constructor(store: Store, { catalog, lastNumber, latest, damaged }: Loaded, author: Author) {
     this.catalog = catalog;
@@ -38,6 +40,7 @@ export class ManifestLog {
     this.#formerOwners = owners.filter((owner) => owner !== author.ownerId).slice(-FORMER_OWNERS_MAX);
     const runMs = [latest, ...catalog.snapshots].reduce((max, one) => Math.max(max, one?.runMs ?? 0), 0);
     this.#runOffsetMs = runMs - store.io.clock.mono();
+    this.#complete = catalog.header?.complete;
     // The latest snapshot may have vanished while it was loaded. The next manifest must not build on an older one, which can expire.
     this.#isContinuous = damaged === null && catalog.header?.number === lastNumber;
   }
@@ -56,11 +59,22 @@ export class ManifestLog {
     return Math.round(this.#runOffsetMs + this.#store.io.clock.mono());
   }
 
+  /** The time before which the catalog has all changes, or null. It advances without a manifest while the cluster is idle. */
+  get completeAtMs(): number | null {
+    return this.#complete?.atMs ?? null;
+  }
+
+  /** Call this before the `write` of each round. @param complete null if the copy has not become more complete. */
+  noteRound(complete: Completeness | null): void {
+    this.#complete = complete ?? (this.#complete && { ...this.#complete, isCurrent: false });
+  }
+
   /** Writes the next manifest, unless it would change nothing and is not forced.
    * @throws {StepFailed} @throws {IoFailed} @throws {DeadlineExceeded} */
   async write({ changes }: Draft, isForced = false): Promise<void> {
     if (!this.#isContinuous) return await this.writeSnapshot();
-    if (changes.length === 0 && !isForced) return;
+    const hasCaughtUp = this.#complete?.isCurrent && !this.catalog.header!.complete?.isCurrent;
+    if (changes.length === 0 && !isForced && !hasCaughtUp) return;
     const hasPrevious = await this.checkPlace();
     await this.#create(this.catalog.header!.snapshotNumber, () => changes);
     if (!hasPrevious) await this.writeSnapshot();
@@ -107,6 +121,7 @@ export class ManifestLog {
       ...id !== undefined && { id },
       ...previous?.number === number - 1 && { previousChecksum: checksumOf(previous) },
       ...this.#formerOwners.length > 0 && { formerOwners: this.#formerOwners },
+      ...this.#complete && { complete: this.#complete },
     };
     this.catalog.seal(header);
     if (!await this.#store.createManifest(number, await encodeManifest(io, header, changes()))) {

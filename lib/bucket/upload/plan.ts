@@ -98,12 +98,23 @@ export function newRanges(copy: PartitionCopy, log: LogState): readonly OffsetRa
   return joined([...outdated.map(rangeOf), { from, end: log.stableOffset }]);
 }
 
-/** Returns the ranges to upload again. @param isDue returns whether a pack must be replaced. Null if none must. */
+/** Returns whether an upload brings a copy up to the last stable offset, and leaves its chunks as they are. */
+export function onlyExtends({ continuesCopy, chunks }: UploadResult, copy: PartitionCopy, { stableOffset }: LogState): boolean {
+  const [from, end] = [chunks[0]?.chunk.baseOffset ?? endOf(copy), chunks.at(-1)?.chunk.endOffset ?? endOf(copy)];
+  return continuesCopy === true && from === endOf(copy) && end >= stableOffset;
+}
+
+/**
+ * Returns the ranges to upload again.
+ * @param isDue returns whether a pack must be replaced. Null if none must.
+ * @param copiedTo where the copy will end when the new chunks are added.
+ */
 export function oldRanges(
   { chunks }: PartitionCopy,
   log: LogState,
   isDue: ((pack: string) => boolean) | null,
   rules: MergeRules,
+  copiedTo = chunks.at(-1)?.endOffset ?? 0,
 ): readonly OffsetRange[] {
   const smallChunkBytes = log.tiering?.chunkBytes ?? rules.smallChunkBytes;
   const mergedFrom = firstToMerge(chunks, { ...rules, smallChunkBytes });
@@ -112,7 +123,7 @@ export function oldRanges(
     at >= mergedFrom || isDue?.(chunk.pack) || stranded !== undefined && (stranded.has(chunk) || !isFinal(chunk, log));
   const wanted = isDue === null && stranded === undefined ? chunks.slice(mergedFrom) : chunks.filter(isWanted);
   // Compaction may have removed records because of any later one. `cleanedTo` does not show that after a crash, or on a new replica.
-  if (wanted.length === 0 || Math.max(log.stableOffset, log.cleanedTo) > chunks.at(-1)!.endOffset) return [];
+  if (wanted.length === 0 || Math.max(log.stableOffset, log.cleanedTo) > copiedTo) return [];
   const purgedTo = chunks.reduce((max, { purgeOffset }) => Math.max(max, purgeOffset), log.purgeOffset);
   if (wanted[0]!.baseOffset >= purgedTo) return joined(wanted.map(rangeOf));
   const chosen = new Set(wanted);

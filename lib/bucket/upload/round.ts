@@ -1,8 +1,8 @@
 /**
  * One round of uploads, on the controller: it learns the ends of all logs, lets their leaders upload, and drafts the next manifest.
  *
- * The ends are read in an order that makes a restore safe: first the group offsets, then the records, and then the schemas. So a restored
- * application repeats work rather than skips it, and each record finds its schema.
+ * The ends are read in an order that makes a restore safe: first the group offsets, then the records, and then the schemas. The offsets wait
+ * in a `Cut` until the copy has those records. So a restored application repeats work rather than skips it, and each record finds its schema.
  */
 import { cleanupDefaults } from "../../config/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC, type Uuid } from "../../protocol/mod.ts";
@@ -13,17 +13,21 @@ import { endOf, hasRecords, keyOf, type PartitionKey } from "../catalog/types.ts
 import { type Context, FINISH_MS } from "../context.ts";
 import { LOST_ADVICE, StepFailed } from "../errors.ts";
 import { forEachCopy, type LedLog, type Logs, surveyLogs } from "../logs.ts";
-import type { OffsetRange } from "../messages.ts";
 import { isUnchecked } from "../tiering/plan.ts";
-import { accept, duePacks, extendForSkip, followLog, keptEndOf, needsOwnPacks, newRanges, oldRanges } from "./plan.ts";
+import { type Cut, Ends, isUsable, keepPacks, type Stored, type Work } from "./cut.ts";
+import { accept, duePacks, extendForSkip, followLog, keptEndOf, needsOwnPacks, newRanges, oldRanges, onlyExtends } from "./plan.ts";
 
 /** The parts of the interval for open transactions, and for uploading offsets again. New records may take all of it. */
 const TRANSACTION_SHARE = 1 / 6;
 const REWRITE_SHARE = 1 / 3;
 /** The longest wait for open transactions if no group offsets depend on them. */
 const SHORT_WAIT_MS = 1_000;
-/** Number of rounds for which group offsets wait for a partition that is not copied. */
-const HELD_ROUNDS_MAX = 2;
+
+/** The start of a round, on the monotonic clock and on the wall clock. */
+interface RoundStart {
+  readonly at: number;
+  readonly atMs: number;
+}
 
 /** What a controller remembers from round to round. It belongs to one loaded catalog. */
 export class RoundMemory {
@@ -31,10 +35,13 @@ export class RoundMemory {
   readonly comparedIn = new Map<string, number>();
   /** Index of the metadata entry up to which the catalog has the users, ACLs, quotas and settings. */
   metadataIndex = -1;
-  incompleteRounds = 0;
   hadBacklog = false;
-  /** The oldest round whose records may still wait for open transactions, with the offsets that it lacks, by `keyOf`. */
-  waiting: { readonly startedAt: number; readonly offsets: ReadonlyMap<string, number> } | null = null;
+  /** The oldest round whose records or positions may still wait for open transactions. */
+  waiting: { readonly start: RoundStart; readonly ends: Ends } | null = null;
+  /** The positions that wait for records. Later ones stay in their logs meanwhile. */
+  cut: Cut | null = null;
+  /** Whether all positions of the latest cut that has ended are in the copy. */
+  hasWholeCut = false;
 }
 
 export interface RoundOptions {
@@ -52,12 +59,6 @@ export interface RoundOptions {
   readonly lacking: Set<Uuid>;
 }
 
-interface Work {
-  readonly log: LedLog;
-  readonly ranges: readonly OffsetRange[];
-  readonly hasOwnPacks?: boolean;
-}
-
 export class Round {
   /** Why a part of the cluster is not copied, or null. */
   problem: string | null = null;
@@ -71,6 +72,7 @@ export class Round {
   readonly #options: RoundOptions;
   /** How far compaction had come when new records were read. It may have removed some because of records after the surveyed end. */
   readonly #cleanedTo = new Map<string, number>();
+  #duePacks: ReadonlySet<string> | null = null;
 
   constructor(context: Context, draft: Draft, memory: RoundMemory, options: RoundOptions) {
     this.#context = context;
@@ -83,36 +85,70 @@ export class Round {
    * Returns the start of the latest round before which the draft has everything, or null if that time has not advanced.
    * @throws {StepFailed} if the bucket lacks records that have left the disks. The draft must not be written then.
    */
-  async run(): Promise<number | null> {
+  async run(): Promise<RoundStart | null> {
     const { intervalMs } = this.#options;
     const memory = this.#memory;
     const { offsets, records, isComplete: areAllLed } = await this.#survey();
-    const fresh = records.map((log) => ({ log, ranges: newRanges(this.#copyOf(log), log) }));
-    await this.#upload(this.#fairOrder(fresh), intervalMs, true);
+    this.#accept(await this.#store(this.#fairOrder(this.#newWork(records)), intervalMs, true));
     const hasAllRecords = areAllLed && records.every((log) => this.#isCopied(log));
-    memory.incompleteRounds = hasAllRecords ? 0 : memory.incompleteRounds + 1;
+    if (memory.cut !== null && !isUsable(this.#draft.catalog, memory.cut)) memory.cut = null;
+    if (hasAllRecords) await this.#copyPositions(offsets, records);
+    if (memory.cut !== null) keepPacks(this.#draft, memory.cut);
     memory.hadBacklog = this.hasBacklog;
-    if (this.hasBacklog) this.problem ??= "The bucket takes records more slowly than they arrive, or is still catching up";
-    if (this.hasBacklog || !hasAllRecords && memory.incompleteRounds <= HELD_ROUNDS_MAX) return null;
+    if (this.hasBacklog) {
+      this.problem ??= "The bucket takes records more slowly than they arrive, or is still catching up";
+      return null;
+    }
+    this.#accept(await this.#store(await this.#rewrites(records), intervalMs * REWRITE_SHARE, false));
+    const hasPositions = memory.hasWholeCut && offsets.every((log) => this.isCompared(log));
+    return hasAllRecords && hasPositions ? this.#completeAt([...offsets, ...records]) : null;
+  }
 
-    const newOffsets = offsets.map((log) => ({ log, ranges: newRanges(this.#copyOf(log), log) }));
-    await this.#upload(newOffsets, intervalMs, true);
-    await this.#upload(await this.#rewrites([...offsets, ...records]), intervalMs * REWRITE_SHARE, false);
-    return hasAllRecords && offsets.every((log) => this.#isCopied(log)) ? this.#completeAt([...offsets, ...records]) : null;
+  /** Call this only if all `records` are copied to their last stable offsets. So positions advance even if some transaction is always open. */
+  async #copyPositions(offsets: readonly LedLog[], records: readonly LedLog[]): Promise<void> {
+    const blocking = this.#endCut(records);
+    if (blocking !== undefined) return this.#noteOpenTransaction(blocking);
+    const { intervalMs } = this.#options;
+    for (const log of offsets) followLog(this.#draft, log);
+    const fresh = await this.#store(this.#newWork(offsets), intervalMs, true);
+    const results = new Map(fresh.flatMap(({ results }) => results.map((result) => [keyOf(result), result])));
+    const extended = offsets.filter((log) => {
+      const result = results.get(keyOf(log));
+      return result === undefined ? this.#isCopied(log) : onlyExtends(result, this.#copyOf(log), log);
+    });
+    const again = await this.#store(await this.#rewrites(extended, true), intervalMs * REWRITE_SHARE, false);
+    this.#memory.cut = { offsets, stored: [...fresh, ...again], ends: new Ends(records) };
+    this.#endCut(records);
+  }
+
+  /** Adds the waiting positions to the copy, or returns a log for which they must wait. */
+  #endCut(records: readonly LedLog[]): LedLog | undefined {
+    const { cut } = this.#memory;
+    const [blocking] = cut?.ends.missedBy(records, ({ stableOffset }) => stableOffset) ?? [];
+    if (cut === null || blocking !== undefined) return blocking;
+    this.#accept(cut.stored);
+    this.#memory.cut = null;
+    this.#memory.hasWholeCut = cut.offsets.every((log) => this.#isCopied(log));
+    return undefined;
   }
 
   /** Records behind an open transaction are not uploaded, so the copy is only as new as the first of them. */
-  #completeAt(logs: readonly LedLog[]): number | null {
-    const [{ startedAt }, { waiting }] = [this.#options, this.#memory];
-    const blocked = logs.filter(({ stableOffset, awaitedOffset }) => stableOffset < awaitedOffset);
-    const stuck = blocked.find((log) => log.stableOffset < (waiting?.offsets.get(keyOf(log)) ?? 0));
-    if (stuck !== undefined) {
-      const name = `${this.#draft.catalog.topics.get(stuck.topicId)!.metadata.name}-${stuck.partition}`;
-      this.problem ??= `The records of "${name}" wait for an open transaction. "barnabas transaction list" shows it`;
+  #completeAt(logs: readonly LedLog[]): RoundStart | null {
+    const [start, { waiting }] = [{ at: this.#options.startedAt, atMs: this.#draft.nowMs }, this.#memory];
+    const copiedTo = (log: LedLog) => endOf(this.#copyOf(log));
+    const behind = logs.filter((log) => copiedTo(log) < log.awaitedOffset);
+    if (waiting !== null && waiting.ends.missedBy(behind, copiedTo).length > 0) {
+      const [blocking] = waiting.ends.missedBy(behind, ({ stableOffset }) => stableOffset);
+      if (blocking !== undefined) this.#noteOpenTransaction(blocking);
       return null;
     }
-    this.#memory.waiting = { startedAt, offsets: new Map(blocked.map((log) => [keyOf(log), log.awaitedOffset])) };
-    return blocked.length === 0 ? startedAt : waiting?.startedAt ?? null;
+    this.#memory.waiting = { start, ends: new Ends(behind) };
+    return behind.length === 0 ? start : waiting?.start ?? null;
+  }
+
+  #noteOpenTransaction({ topicId, partition }: LedLog): void {
+    const name = `${this.#draft.catalog.topics.get(topicId)!.metadata.name}-${partition}`;
+    this.problem ??= `The records of "${name}" wait for an open transaction. "barnabas transaction list" shows it`;
   }
 
   async #survey() {
@@ -160,7 +196,7 @@ export class Round {
           this.problem ??= logs.problem ?? `Cannot copy "${name}-${partition}": it ${why}`;
           continue;
         }
-        followLog(draft, log);
+        if (logs !== offsets) followLog(draft, log);
         (logs === offsets ? found.offsets : found.records).push(log);
       }
     }
@@ -213,21 +249,33 @@ export class Round {
     return [...sorted.slice(first), ...sorted.slice(0, first)];
   }
 
-  async #rewrites(logs: readonly LedLog[]): Promise<readonly Work[]> {
+  #newWork(logs: readonly LedLog[]): readonly Work[] {
+    return logs.map((log) => {
+      const ranges = newRanges(this.#copyOf(log), log);
+      const replaces = ranges.length > 0 && ranges[0]!.from < endOf(this.#copyOf(log));
+      return { log, ranges, neededEnd: replaces ? log.stableOffset : 0 };
+    });
+  }
+
+  /** @param areInCut whether the copies reach the last stable offsets only with the chunks of a cut. */
+  async #rewrites(logs: readonly LedLog[], areInCut = false): Promise<readonly Work[]> {
     const { catalog, nowMs } = this.#draft;
-    const due = duePacks(catalog, nowMs, this.#options.cleanupDelayMs);
+    const due = this.#duePacks ??= duePacks(catalog, nowMs, this.#options.cleanupDelayMs);
     const isDue = due.size === 0 ? null : (pack: string) => due.has(pack);
     const all: Work[] = [];
     await forEachCopy(this.#context.services.io, catalog, logs, (log, copy) => {
-      const ranges = oldRanges(copy, log, isDue, this.#context.limits);
-      if (ranges.length > 0) all.push({ log, ranges, hasOwnPacks: needsOwnPacks(copy, log, ranges, nowMs) });
+      const neededEnd = areInCut ? log.stableOffset : 0;
+      const ranges = oldRanges(copy, log, isDue, this.#context.limits, Math.max(endOf(copy), neededEnd));
+      if (ranges.length > 0) all.push({ log, ranges, neededEnd, hasOwnPacks: needsOwnPacks(copy, log, ranges, nowMs) });
     });
     return all.sort((a, b) => Number(a.hasOwnPacks) - Number(b.hasOwnPacks));
   }
 
-  async #upload(all: readonly Work[], budgetMs: number, areNew: boolean): Promise<void> {
-    const [draft, { manifestNumber, givenUp, lacking }] = [this.#draft, this.#options];
+  /** Lets the leaders write packs. Changes nothing in the draft. */
+  async #store(all: readonly Work[], budgetMs: number, areNew: boolean): Promise<readonly Stored[]> {
+    const { manifestNumber, givenUp } = this.#options;
     const needed = all.filter(({ log, ranges }) => ranges.length > 0 || !this.isCompared(log));
+    const stored: Stored[] = [];
     await Promise.all(Array.from(Map.groupBy(needed, ({ log }) => log.leader), async ([leader, work]) => {
       const jobs = work.map(({ log: { topicId, partition, leaderEpoch }, ranges, hasOwnPacks = false }) => {
         const { anchor } = this.#copyOf({ topicId, partition });
@@ -235,22 +283,27 @@ export class Round {
       });
       const row = await this.#context.call(leader, "upload", { manifestNumber, jobs, budgetMs }, budgetMs + FINISH_MS);
       if (!row.ok) return void (this.problem ??= row.message);
-      const { packs, results, hasBacklog, problem } = row.value;
-      if (problem !== null) this.problem ??= `Node ${leader}: ${problem}`;
+      if (row.value.problem !== null) this.problem ??= `Node ${leader}: ${row.value.problem}`;
+      stored.push({ ...row.value, work, areNew });
+    }));
+    return stored;
+  }
+
+  #accept(stored: readonly Stored[]): void {
+    const draft = this.#draft;
+    for (const { packs, results, hasBacklog, work, areNew } of stored) {
       const countBefore = draft.changes.length + packs.length;
       for (const pack of packs) draft.add({ type: "pack", pack });
       for (const [at, result] of results.entries()) {
-        const { log, ranges } = work[at]!;
-        const replaces = areNew && ranges.length > 0 && ranges[0]!.from < endOf(this.#copyOf(log));
-        const compactingTo = Math.max(result.compactingTo, replaces ? log.stableOffset : 0);
-        accept(draft, { ...result, compactingTo }, areNew && hasBacklog, keptEndOf(log));
-        if (result.hasLostRecords) lacking.add(log.topicId);
+        const { log, neededEnd } = work[at]!;
+        accept(draft, { ...result, compactingTo: Math.max(result.compactingTo, neededEnd) }, areNew && hasBacklog, keptEndOf(log));
+        if (result.hasLostRecords) this.#options.lacking.add(log.topicId);
         if (areNew) this.#cleanedTo.set(keyOf(result), result.compactingTo);
-        if (result.continuesCopy !== null) this.#memory.comparedIn.set(keyOf(result), jobs[at]!.leaderEpoch);
+        if (result.continuesCopy !== null) this.#memory.comparedIn.set(keyOf(result), log.leaderEpoch);
         const { name } = draft.catalog.topics.get(result.topicId)!.metadata;
         if (result.problem !== null) this.problem ??= `Cannot copy "${name}-${result.partition}": ${result.problem}`;
       }
       this.hasBacklog ||= hasBacklog && draft.changes.length > countBefore;
-    }));
+    }
   }
 }

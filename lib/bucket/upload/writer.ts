@@ -102,7 +102,7 @@ export class Writer {
   }
 
   /** Null while it is not loaded. During a round, it has changes after the manifest `lastNumber`. */
-  get manifests(): Pick<ManifestLog, "catalog" | "lastNumber"> | null {
+  get manifests(): Pick<ManifestLog, "catalog" | "lastNumber" | "completeAtMs"> | null {
     return this.#session?.manifests ?? null;
   }
 
@@ -349,11 +349,12 @@ export class Writer {
       lacking,
     };
     const round = new Round(this.#context, draft, session.memory, options);
-    const completeAt = await round.run().finally(() => this.#lacking = lacking);
+    const start = await round.run().finally(() => this.#lacking = lacking);
     if (this.#expire(draft, manifests.runMs)) session.sweepsAt = startedAt;
     if (this.#context.isClosed) throw new StepFailed("The node has stopped");
+    manifests.noteRound(start && { atMs: start.atMs, isCurrent: start.at === startedAt });
     await manifests.write(draft);
-    this.#completeAt = completeAt ?? this.#completeAt;
+    this.#completeAt = start?.at ?? this.#completeAt;
     for (const [name] of checked) this.#checkedPacks.delete(name);
     for (const [topicId] of confirmed) this.#confirmed.delete(topicId);
     for (const topicId of round.hasBacklog ? [] : givenUp) {

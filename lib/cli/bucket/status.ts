@@ -78,8 +78,9 @@ function healthFields({ health, undoMs, verification, lackingTopics = [] }: Stat
 
 function contentFields(contents: Contents | null): Fields {
   if (contents === null) return [];
-  const { writtenAtMs, clusterId, bytes, objectCount, topicCount, userCount, aclCount, quotaCount } = contents;
+  const { writtenAtMs, completeAtMs = null, clusterId, bytes, objectCount, topicCount, userCount, aclCount, quotaCount } = contents;
   return [
+    ["Complete up to", completeAtMs === null ? "unknown: no manifest notes a complete copy" : timeText(completeAtMs)],
     ["Last change", `${timeText(writtenAtMs)}, by cluster ${clusterId}`],
     ["Size", `${sizeText(bytes)} in ${counted(objectCount, "object")}`],
     ["Topics", topicCount],

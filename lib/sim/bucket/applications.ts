@@ -140,6 +140,7 @@ export function produce(client: Client, site: Site, kind: "plain" | "idempotent"
     batch.acknowledge();
     if (![EVENTS, TABLE].includes(target.topic) || draws.chance(0.3)) return;
     const metadata = context.nextRecordId();
+    site.ledger.commits.set(metadata, client.world.now);
     const acknowledge = begin(client, site, offsetOf(group, target.topic, target.partition), `${offset} ${metadata}`);
     valueOf<void>((await admin.alterGroupOffsets(group, [{ ...target, offset, metadata }]))[0]);
     acknowledge();
@@ -158,6 +159,7 @@ export function transact(client: Client, site: Site, index: number): Promise<nev
       const target = anyPartition(client, site, [EVENTS, TABLE]);
       batches.push(new Batch(client, site, target, "transactional"));
       const [offset, metadata] = [await batches[0]!.send(open), context.nextRecordId()];
+      site.ledger.commits.set(metadata, client.world.now);
       if (index === 0) await open.commitOffsets({ groupId: GROUPS[2] }, [{ ...target, offset, metadata }]);
       for (let count = draws.below(3); count > 0; count--) {
         await client.sleep(draws.skewed(1, knob(context, "openMs")));
@@ -166,6 +168,7 @@ export function transact(client: Client, site: Site, index: number): Promise<nev
       }
       if (draws.chance(0.3)) throw new Aborted();
       for (const record of batches.flatMap(({ sent }) => sent)) record.mayAppear = true;
+      site.ledger.results.set(metadata, batches.flatMap(({ sent }) => sent));
       if (index === 0) {
         acknowledgeOffset = begin(client, site, offsetOf(GROUPS[2], target.topic, target.partition), `${offset} ${metadata}`);
       }

@@ -45,6 +45,10 @@ export class Ledger {
   readonly tiered = new Set<SentRecord>();
   /** The confirmed DeleteRecords requests. */
   readonly deletions: { readonly key: string; readonly offset: number; readonly ackedAt: number }[] = [];
+  /** The time at which each position was sent, by its metadata. All records that were acknowledged before count as its results. */
+  readonly commits = new Map<string, number>();
+  /** The records in the transaction of a position, by its metadata. */
+  readonly results = new Map<string, readonly SentRecord[]>();
   readonly #writes = new Map<string, Write[]>();
   #metadata: Facts = new Map();
 
@@ -107,7 +111,8 @@ export class Ledger {
     for (const one of content.partitions) {
       const mayBeLeftOut = this.valuesSince(settingOf(one.topicId, "bucket.enable"), claim).includes("false");
       const problem = this.strayRecord(one) ?? this.#missingTiered(one) ??
-        (mayBeLeftOut || one.topic === FRAGILE ? null : this.#wrongStart(one, claim) ?? this.missingRecord(one, keyOf(one), claim));
+        (mayBeLeftOut || one.topic === FRAGILE ? null : this.#wrongStart(one, claim) ?? this.missingRecord(one, keyOf(one), claim)) ??
+        this.#skippedWork(content, one);
       if (problem !== null) return `${one.topic}-${one.partition} (${one.start} to ${one.end}) ${problem}`;
     }
     return null;
@@ -134,6 +139,20 @@ export class Ledger {
     return allowed.includes(found) || subject.startsWith("offset of workers") && found !== undefined
       ? null
       : `the ${subject} is ${found}, not ${allowed.map(String).join(" or ")}`;
+  }
+
+  /** Describes a result that the restore lacks, although a restored position has passed its input. */
+  #skippedWork({ facts }: Content, one: PartitionContent): string | null {
+    const wasLeftOut = this.valuesSince(settingOf(one.topicId, "bucket.enable"), 0).includes("false");
+    if (wasLeftOut || one.topic === FRAGILE) return null;
+    const lacking = this.recordsOf(keyOf(one)).filter(({ place }) => place.offset >= one.end && place.ackedAt >= 0);
+    for (const [subject, value] of facts) {
+      const metadata = value.split(" ")[1] ?? "";
+      const sentAt = this.commits.get(metadata) ?? -Infinity;
+      const result = lacking.find((record) => record.place.ackedAt <= sentAt || this.results.get(metadata)?.includes(record));
+      if (result !== undefined) return `lacks ${result.id} at offset ${result.place.offset}, but the later ${subject} is ${value}`;
+    }
+    return null;
   }
 
   #missingTiered(one: PartitionContent): string | null {

@@ -77,8 +77,16 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "records behind an open transaction count as copied",
     "upload/round.ts",
-    "stableOffset < awaitedOffset",
-    "awaitedOffset < 0",
+    "copiedTo(log) < log.awaitedOffset",
+    "copiedTo(log) < log.stableOffset",
     300,
   ),
+  planted(
+    "positions do not wait for records behind an open transaction",
+    "upload/round.ts",
+    "ends: new Ends(records)",
+    "ends: new Ends([])",
+    100,
+  ),
+  planted("positions do not wait for a failed upload", "upload/round.ts", "if (hasAllRecords) await", "await", 100),
 ];

@@ -73,11 +73,12 @@ export function Bucket() {
 }
 
 function Notices({ health, lackingTopics, verification }: Status) {
-  const { problem, damagedObjectCount, lackingTopicCount = 0 } = health;
+  const { problem, readProblem = null, damagedObjectCount, lackingTopicCount = 0 } = health;
   const lostTopicCount = health.lostTopicCount - lackingTopicCount;
   return (
     <>
       {problem !== null && <Notice tone="warning">{problem}</Notice>}
+      {readProblem !== null && readProblem !== problem && <Notice tone="warning">{readProblem}</Notice>}
       {damagedObjectCount > 0 && (
         <Notice tone="warning">Not replaced yet: {plural(damagedObjectCount, "damaged or missing object")}.</Notice>
       )}

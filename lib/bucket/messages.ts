@@ -110,11 +110,13 @@ export interface FillFailure {
 /** What all nodes learn from the controller after each round. */
 export interface Report {
   readonly problem: string | null;
+  /** See `BucketHealth`. */
+  readonly readProblem?: string | null;
   /** Null if the controller cannot read the bucket. */
   readonly counts: Pick<BucketHealth, "damagedObjectCount" | "lostTopicCount" | "lackingTopicCount" | "strayObjectCount"> | null;
   readonly isFenced: boolean;
   readonly fenceReason?: FenceReason;
-  /** Null if the controller has seen no complete copy. */
+  /** Null if the controller has seen no complete copy. A report can arrive late, so other nodes ask for `age` if they can. */
   readonly ageMs: number | null;
 }
 
@@ -141,6 +143,10 @@ export interface Operations {
   epochs(request: PartitionKey): Promise<Pick<ChunkSummary, "epochs"> & { readonly endOffset: number }>;
   /** Tells the controller that a reader has found a damaged pack. */
   damaged(request: { readonly pack: string }): Promise<null>;
+  /** Returns the time in a manifest, or null if the node does not find it. Needs version level 7. */
+  look(request: { readonly number: number }): Promise<number | null>;
+  /** Returns the age of the copy, or null if the node has seen no complete one. Needs version level 7. */
+  age(request: null): Promise<number | null>;
   report(request: Report): Promise<null>;
   status(request: null): Promise<BucketStatus>;
   verify(request: null): Promise<Verification>;

@@ -2,7 +2,7 @@
 import { type AnyHandler, callUntil, nodeOperation, type Services } from "../broker/mod.ts";
 import type { Deadline, ObjectStore } from "../io/mod.ts";
 import { bytes, type NodeId, string } from "../protocol/mod.ts";
-import { done, type MetadataDelta, refused, type Row, type TopicImage } from "../state/mod.ts";
+import { done, type MetadataDelta, refused, type Row, type TopicImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
 import { checkAtStart } from "./check.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { endOf } from "./catalog/types.ts";
@@ -19,6 +19,7 @@ import { RemoteReader } from "./tiering/remote_reader.ts";
 import { evict } from "./tiering/tiers.ts";
 import type { Bucket, BucketHealth, TopicToRestore } from "./types.ts";
 import { UndoTime } from "./undo_time.ts";
+import { look } from "./upload/read_back.ts";
 import { survey } from "./upload/survey.ts";
 import { upload } from "./upload/uploader.ts";
 import { Writer } from "./upload/writer.ts";
@@ -82,7 +83,9 @@ export class NodeBucket implements Bucket, Context {
         return Promise.resolve({ epochs: epochsOf(copy), endOffset: copy === undefined ? 0 : endOf(copy) });
       },
       damaged: ({ pack }) => (this.#writer.repair({ packs: [pack], hasManifests: false }), Promise.resolve(null)),
-      report: (report) => Promise.resolve(this.#receive(report)),
+      look: ({ number }) => look(this, number),
+      age: () => Promise.resolve(this.#completeAt === null ? null : services.io.clock.mono() - this.#completeAt),
+      report: (report) => this.#receiveRemote(report),
       status: () => Promise.resolve(operator.status()),
       verify: () => Promise.resolve(operator.verify()),
       restoreTopic: (topic) => operator.restoreTopic(topic).then(() => null),
@@ -114,7 +117,7 @@ export class NodeBucket implements Bucket, Context {
   get health(): BucketHealth {
     const { io, settings: { bucketLagMs: lagMs }, controller: { image } } = this.services;
     const { url } = this.store;
-    const { isFenced, fenceReason, problem, counts } = this.#report;
+    const { isFenced, fenceReason, problem, readProblem = null, counts } = this.#report;
     const bucket = image.bucket?.url === url ? image.bucket : null;
     const state = bucket?.isRestoring ? "restoring" : bucket?.isReadOnly ? "read-only" : isFenced ? "fenced" : "copying";
     const [now, writes] = [io.clock.mono(), state === "copying" || state === "fenced"];
@@ -127,6 +130,7 @@ export class NodeBucket implements Bucket, Context {
       ageMs: writes ? Math.ceil(now - (this.#completeAt ?? this.#startedAt)) : 0,
       lagMs,
       problem: problem ?? (!isSilent ? null : isController(this) ? "The bucket or a node responds slowly" : NO_REPORT),
+      readProblem,
       unconfirmedTopicCount: unconfirmed.length,
       lackingTopicCount: 0,
       ...counts ?? { damagedObjectCount: 0, lostTopicCount: 0 },
@@ -284,10 +288,25 @@ export class NodeBucket implements Bucket, Context {
     for (const node of image.nodes.keys()) if (node !== nodeId) void this.call(node, "report", this.#report, STEP_MS);
   }
 
-  #receive(report: Report): null {
-    this.#reportedAt = this.services.io.clock.mono();
-    if (report.ageMs !== null) this.#completeAt = Math.max(this.#completeAt ?? -Infinity, this.#reportedAt - report.ageMs);
-    this.#report = { ...report, counts: report.counts ?? this.#report.counts };
+  /** The age in a report lacks the time for which the report has travelled. The age in a reply counts from before the request. */
+  async #receiveRemote(report: Report): Promise<null> {
+    const { io, controller } = this.services;
+    const mayAsk = report.ageMs !== null && versionLevel(controller.image) >= VERSION_LEVELS.lineage;
+    this.#receive(mayAsk ? { ...report, ageMs: null } : report);
+    if (!mayAsk) return null;
+    const askedAt = io.clock.mono();
+    const row = await atController(this, "age", null, STEP_MS);
+    if (row.ok) this.#noteAge(askedAt, row.value);
     return null;
+  }
+
+  #receive(report: Report): void {
+    this.#reportedAt = this.services.io.clock.mono();
+    this.#noteAge(this.#reportedAt, report.ageMs);
+    this.#report = { ...report, counts: report.counts ?? this.#report.counts };
+  }
+
+  #noteAge(at: number, ageMs: number | null): void {
+    if (ageMs !== null) this.#completeAt = Math.max(this.#completeAt ?? -Infinity, at - ageMs);
   }
 }

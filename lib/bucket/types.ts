@@ -29,6 +29,8 @@ export interface BucketHealth {
   readonly lagMs: number;
   /** Why the copy is not up to date, with advice. Null if there is no known reason. */
   readonly problem: string | null;
+  /** Why objects cannot be read as they were written, with advice. Null if all checks succeed. Older versions leave it out. */
+  readonly readProblem?: string | null;
   /** Number of damaged or missing objects that are not replaced yet. */
   readonly damagedObjectCount: number;
   /** Number of packs without a manifest that may have the only copy of records. They stay for the undo time. Absent if unknown. */

@@ -99,6 +99,7 @@ const CASES: readonly (readonly [string, ClusterFacts, readonly string[]])[] = [
   ["a read-only copy", buckets({ state: "read-only", ageMs: 900_000 }, null, null), []],
   ["nodes with another bucket or none", buckets({}, { url: "s3://a/c" }, null), ["warning bucket-differs 2", "warning bucket-differs 3"]],
   ["nodes without a bucket", buckets(null, null, null), []],
+  ["objects that cannot be read back", buckets({ readProblem: "Node 2 does not find it" }), ["warning bucket-unreadable "]],
   ["damaged objects", buckets({ damagedObjectCount: 2 }), ["warning bucket-damaged "]],
   ["objects without a manifest", buckets({ strayObjectCount: 2 }), ["warning bucket-unknown-objects "]],
   ["missing records of a tiered topic", buckets({ lostTopicCount: 1, lackingTopicCount: 1 }), ["error tiered-records-missing "]],

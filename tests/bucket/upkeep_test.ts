@@ -28,6 +28,9 @@ const HOUR_MS = 3_600_000;
 
 test("a round needs three requests for any number of partitions, and none if nothing has changed", async () => {
   await using cluster = await newBucket().start({}, { topics: [{ name: "orders", partitions: 200, configs: new Map() }] });
+  // The first pack of a node is read back.
+  await copyAll(cluster);
+  await write(cluster, "orders", "first");
   await copyAll(cluster);
   await using producer = await Producer.connect({ bootstrapServers: cluster.bootstrapServers });
   await Promise.all(Array.from({ length: 200 }, (_, partition) => producer.send({ topic: "orders", partition, value: "a" })));

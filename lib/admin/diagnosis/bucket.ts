@@ -14,6 +14,7 @@ const MARGIN_MS = 10_000;
 const STATUS = "barnabas bucket status";
 const CONFIRM = "barnabas bucket confirm";
 const TAKE_OVER = "barnabas bucket take-over";
+const TIERED_UNREADABLE = "Records stay on the disks until their copy was read. Readers of old records may wait";
 const TIERED_BEHIND = "New records of tiered topics cannot leave the disks, which fill up. Readers of old records may wait";
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
@@ -46,6 +47,7 @@ export function* bucketFindings({ brokers }: { readonly brokers: readonly Node[]
   if (bucket === undefined) return;
   if (bucket.state !== "read-only") yield* differentUrls(brokers, bucket);
   if (bucket.state === "fenced") yield fenced(bucket);
+  yield* unreadable(bucket);
   yield* copy(bucket);
   yield* unknownObjects(bucket);
   yield* confirmations(bucket);
@@ -102,6 +104,18 @@ function fenced({ url, fenceReason = "taken-over", hasTieredTopics }: BucketFact
   const impact = "The changes of this cluster reach no bucket" +
     (hasTieredTopics ? ". No more records leave the disks, and consumers wait at old records that the bucket lacks" : "");
   return { id: "bucket-fenced", severity: fenceReason === "copy-flag" ? "warning" : "error", nodes: [], problem, impact, fixes };
+}
+
+function* unreadable({ url, readProblem = null, hasTieredTopics }: BucketFacts): Iterable<Finding> {
+  if (readProblem === null) return;
+  yield {
+    id: "bucket-unreadable",
+    severity: "warning",
+    nodes: [],
+    problem: `The copy in ${url} cannot be read back. ${readProblem}`,
+    impact: `A restore may fail, or lack records${hasTieredTopics ? `. ${TIERED_UNREADABLE}` : ""}`,
+    fixes: [fix("Remove the cause, and delete no objects. Then check the whole copy", "barnabas bucket verify")],
+  };
 }
 
 function* copy({ url, state, ageMs, lagMs, problem, damagedObjectCount, hasTieredTopics }: BucketFacts): Iterable<Finding> {

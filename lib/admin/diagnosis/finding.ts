@@ -50,6 +50,7 @@ export const FINDING_IDS = [
   "queue-full",
   "bucket-fenced",
   "bucket-differs",
+  "bucket-unreadable",
   "bucket-behind",
   "bucket-damaged",
   "bucket-unknown-objects",

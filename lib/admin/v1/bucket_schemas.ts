@@ -24,6 +24,7 @@ export const BucketHealth = z.object({
   ageMs: field(z.number().min(0), "The bucket has all changes that are older than this", 12000),
   lagMs: count("The setting `bucket.lag.ms`", 60000),
   problem: reason("Why the copy is not up to date; null if there is no known reason"),
+  readProblem: reason("Why objects cannot be read as they were written; null if all checks succeed").optional(),
   damagedObjectCount: count("Number of damaged or missing objects that are not replaced yet", 0),
   strayObjectCount: count("Number of objects without a manifest that may have the only copy of records. They expire", 0).optional(),
   unconfirmedTopicCount: count("Number of restored topics whose retention and compaction wait for a confirmation", 0),

@@ -66,6 +66,8 @@ export interface Pack {
    * - `stray`: its manifest is missing, so it may have the only copy of records.
    */
   readonly unknown?: "leftover" | "stray";
+  /** Set after the controller has read the right bytes from the store. Only then may the records of its chunks leave the disks. */
+  readonly isChecked?: true;
 }
 
 /** The last batch that was uploaded. If the log has another one at its offset, the log no longer continues the copy. */

@@ -26,6 +26,8 @@ export const packName = (manifestNumber: number, random: string): string => `${d
 
 export interface Listing {
   readonly sizes: ReadonlyMap<string, number>;
+  /** The names whose storage class is an archive. */
+  readonly archived: readonly string[];
   /** Null if no more objects follow. */
   readonly lastName: string | null;
 }
@@ -141,16 +143,18 @@ export class Store {
   /** Leaves out objects with other names, because they belong to other programs. */
   async #list(prefix: string, form: RegExp, after = "", countMax = Infinity): Promise<Listing> {
     const sizes = new Map<string, number>();
+    const archived: string[] = [];
     for (let count = 0; count < countMax;) {
       const { objects, hasMore } = await this.#counted(this.#objects.list(prefix, after && prefix + after, this.#deadline(0)));
-      for (const { key, bytes } of objects) {
+      for (const { key, bytes, isArchived } of objects) {
         after = key.slice(prefix.length);
         if (form.test(after)) sizes.set(after, bytes);
+        if (isArchived) archived.push(after);
       }
-      if (!hasMore) return { sizes, lastName: null };
+      if (!hasMore) return { sizes, archived, lastName: null };
       count += objects.length;
     }
-    return { sizes, lastName: after };
+    return { sizes, archived, lastName: after };
   }
 
   #deadline(bytes: number): Deadline {

@@ -25,10 +25,18 @@ export function isUnchecked(image: MetadataImage, key: PartitionKey): boolean {
   return isTiered(tier) && tier!.checkedEpoch < image.topicById(key.topicId)!.partitions[key.partition]!.uncleanEpoch;
 }
 
+/** Returns whether the disks no longer need the records of a chunk. */
+function isSafe({ packs }: Catalog, chunk: Chunk, log: LogState): boolean {
+  const { isChecked = false, isDamaged = false } = packs.get(chunk.pack)!;
+  return isChecked && !isDamaged && isFinal(chunk, log);
+}
+
+const localChunks = ({ chunks }: PartitionCopy, log: LogState): readonly Chunk[] => chunks.slice(indexAt(chunks, log.localStartOffset));
+
 /** Until the copy has caught up, the retention of a follower may have deleted records that the bucket lacks. */
-export const mayBegin = (copy: PartitionCopy, log: LogState): boolean =>
+export const mayBegin = (catalog: Catalog, copy: PartitionCopy, log: LogState): boolean =>
   log.tiering!.isEnabled && !log.tiering!.isDeleting && endOf(copy) >= log.stableOffset &&
-  copy.chunks.every((chunk) => isFinal(chunk, log));
+  localChunks(copy, log).every((chunk) => isSafe(catalog, chunk, log));
 
 /** A cut chunk counts as empty, because another one may have a part of its records (KAFKA-20732). */
 const recordBytes = ({ bytes, trailerBytes = 0, isCut }: Chunk): number => isCut ? 0 : bytes - trailerBytes;
@@ -74,10 +82,9 @@ export function expiredEnd({ baseOffset, endOffset }: Chunk, batches: Uint8Array
   return Math.min(end, endOffset);
 }
 
-/** The records of a damaged pack stay on the disks until they are uploaded again. */
-export function uploadedLog({ packs }: Catalog, copy: PartitionCopy, log: LogState): UploadedLog {
-  const local = copy.chunks.slice(indexAt(copy.chunks, log.localStartOffset));
-  const unsafe = local.find((chunk) => packs.get(chunk.pack)!.isDamaged || !isFinal(chunk, log));
+/** The records of a pack stay on the disks until it was read back, and those of a damaged one until they are uploaded again. */
+export function uploadedLog(catalog: Catalog, copy: PartitionCopy, log: LogState): UploadedLog {
+  const unsafe = localChunks(copy, log).find((chunk) => !isSafe(catalog, chunk, log));
   const covered = unsafe === undefined ? copy.chunks : copy.chunks.slice(0, copy.chunks.indexOf(unsafe));
   return { leaderEpoch: log.leaderEpoch, endOffset: unsafe?.baseOffset ?? endOf(copy), bytes: batchBytes(covered) };
 }

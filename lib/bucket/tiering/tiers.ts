@@ -75,7 +75,7 @@ export class Tiers {
       const tier = tierOf(this.#image, log);
       if (isUnchecked(this.#image, log)) unchecked.push([log, Math.max(endOf(copy), tier!.startOffset)]);
       else if (this.#ends(log)) changes.push(tierChange("end", log, log.localStartOffset));
-      else if (isCompared(log) && (isTiered(tier) || mayBegin(copy, log))) {
+      else if (isCompared(log) && (isTiered(tier) || mayBegin(catalog, copy, log))) {
         const { startOffset, partlyExpired } = expiryOf(copy, log.tiering!, nowMs);
         invariant(startOffset <= endOf(copy), "retention deletes only records that it has seen in the bucket");
         if (!isTiered(tier)) changes.push(tierChange("check", log, Math.max(startOffset, log.startOffset)));

@@ -5,7 +5,7 @@
  * in a `Cut` until the copy has those records. So a restored application repeats work rather than skips it, and each record finds its schema.
  */
 import { cleanupDefaults } from "../../config/mod.ts";
-import { OFFSETS_TOPIC, SCHEMAS_TOPIC, type Uuid } from "../../protocol/mod.ts";
+import { type NodeId, OFFSETS_TOPIC, SCHEMAS_TOPIC, type Uuid } from "../../protocol/mod.ts";
 import { isTiered } from "../../state/mod.ts";
 import type { Draft } from "../catalog/catalog.ts";
 import { updateEntries, updateTopics } from "../catalog/metadata.ts";
@@ -13,11 +13,13 @@ import { endOf, hasRecords, keyOf, type PartitionKey } from "../catalog/types.ts
 import { type Context, FINISH_MS } from "../context.ts";
 import { LOST_ADVICE, StepFailed } from "../errors.ts";
 import { forEachCopy, type LedLog, type Logs, surveyLogs } from "../logs.ts";
+import type { Uploaded } from "../messages.ts";
 import { isUnchecked } from "../tiering/plan.ts";
 import { type Cut, Ends, isUsable, keepPacks, type Stored, type Work } from "./cut.ts";
 import { accept, duePacks, extendForSkip, followLog, keptEndOf, needsOwnPacks, newRanges, oldRanges, onlyExtends } from "./plan.ts";
+import type { ReadBack } from "./read_back.ts";
 
-/** The parts of the interval for open transactions, and for uploading offsets again. New records may take all of it. */
+/** The parts of the interval for open transactions, and for uploading offsets again or reading them back. New records may take all of it. */
 const TRANSACTION_SHARE = 1 / 6;
 const REWRITE_SHARE = 1 / 3;
 /** The longest wait for open transactions if no group offsets depend on them. */
@@ -57,6 +59,7 @@ export interface RoundOptions {
   readonly givenUp: ReadonlySet<Uuid>;
   /** Gets the topics with records that neither the disks nor the bucket have. */
   readonly lacking: Set<Uuid>;
+  readonly readBack: ReadBack;
 }
 
 export class Round {
@@ -86,14 +89,16 @@ export class Round {
    * @throws {StepFailed} if the bucket lacks records that have left the disks. The draft must not be written then.
    */
   async run(): Promise<RoundStart | null> {
-    const { intervalMs } = this.#options;
+    const { intervalMs, readBack } = this.#options;
     const memory = this.#memory;
+    await readBack.beginRound(this.#draft.catalog.header);
     const { offsets, records, isComplete: areAllLed } = await this.#survey();
     this.#accept(await this.#store(this.#fairOrder(this.#newWork(records)), intervalMs, true));
     const hasAllRecords = areAllLed && records.every((log) => this.#isCopied(log));
     if (memory.cut !== null && !isUsable(this.#draft.catalog, memory.cut)) memory.cut = null;
     if (hasAllRecords) await this.#copyPositions(offsets, records);
     if (memory.cut !== null) keepPacks(this.#draft, memory.cut);
+    await readBack.ofEarlierUploads(this.#draft, this.tiered, intervalMs * REWRITE_SHARE);
     memory.hadBacklog = this.hasBacklog;
     if (this.hasBacklog) {
       this.problem ??= "The bucket takes records more slowly than they arrive, or is still catching up";
@@ -271,22 +276,40 @@ export class Round {
     return all.sort((a, b) => Number(a.hasOwnPacks) - Number(b.hasOwnPacks));
   }
 
-  /** Lets the leaders write packs. Changes nothing in the draft. */
+  /** Lets the leaders write packs, and reads them back. Adds no chunks to the draft. */
   async #store(all: readonly Work[], budgetMs: number, areNew: boolean): Promise<readonly Stored[]> {
-    const { manifestNumber, givenUp } = this.#options;
     const needed = all.filter(({ log, ranges }) => ranges.length > 0 || !this.isCompared(log));
+    const uploads = await Promise.all(
+      Array.from(Map.groupBy(needed, ({ log }) => log.leader), async ([leader, work]) => {
+        return { leader, work, uploaded: await this.#upload(leader, work, budgetMs) };
+      }),
+    );
     const stored: Stored[] = [];
-    await Promise.all(Array.from(Map.groupBy(needed, ({ log }) => log.leader), async ([leader, work]) => {
-      const jobs = work.map(({ log: { topicId, partition, leaderEpoch }, ranges, hasOwnPacks = false }) => {
-        const { anchor } = this.#copyOf({ topicId, partition });
-        return { topicId, partition, leaderEpoch, ranges, anchor, skipsLost: givenUp.has(topicId), hasOwnPacks };
-      });
-      const row = await this.#context.call(leader, "upload", { manifestNumber, jobs, budgetMs }, budgetMs + FINISH_MS);
-      if (!row.ok) return void (this.problem ??= row.message);
-      if (row.value.problem !== null) this.problem ??= `Node ${leader}: ${row.value.problem}`;
-      stored.push({ ...row.value, work, areNew });
-    }));
+    // One node at a time, and after this node's own upload, because the memory has room for only a few packs.
+    for (const { leader, work, uploaded } of uploads) {
+      if (uploaded === null) continue;
+      stored.push(await this.#options.readBack.ofUpload(this.#draft, leader, { ...uploaded, work, areNew }));
+      this.problem ??= stored.at(-1)!.problem;
+    }
     return stored;
+  }
+
+  /** Returns null after a failure. */
+  async #upload(leader: NodeId, work: readonly Work[], fullBudgetMs: number): Promise<Uploaded | null> {
+    const { manifestNumber, givenUp, readBack } = this.#options;
+    if (readBack.isStranger(leader)) {
+      this.problem ??= readBack.problem;
+      return null;
+    }
+    const jobs = work.map(({ log: { topicId, partition, leaderEpoch }, ranges, hasOwnPacks = false }) => {
+      const { anchor } = this.#copyOf({ topicId, partition });
+      return { topicId, partition, leaderEpoch, ranges, anchor, skipsLost: givenUp.has(topicId), hasOwnPacks };
+    });
+    // One pack shows whether the store works again.
+    const budgetMs = readBack.hasFailed(leader) ? 0 : fullBudgetMs;
+    const row = await this.#context.call(leader, "upload", { manifestNumber, jobs, budgetMs }, budgetMs + FINISH_MS);
+    this.problem ??= row.ok ? row.value.problem && `Node ${leader}: ${row.value.problem}` : row.message;
+    return row.ok ? row.value : null;
   }
 
   #accept(stored: readonly Stored[]): void {

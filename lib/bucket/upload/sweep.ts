@@ -9,7 +9,7 @@ import { numbersFrom, readManifests } from "../objects/load.ts";
 import type { ManifestLog } from "../objects/manifest_log.ts";
 import { type Listing, manifestKey, packKey, type Store } from "../objects/store.ts";
 
-export interface Swept extends Damage, Pick<Listing, "lastName"> {
+export interface Swept extends Damage, Pick<Listing, "lastName" | "archived"> {
   readonly unknownPacks: readonly Pack[];
   readonly expired: { readonly packs: readonly string[]; readonly manifests: readonly number[] };
 }
@@ -22,13 +22,13 @@ export async function compareObjects(store: Store, log: ManifestLog, after: stri
   const { catalog: { header, packs, expiredPacks, expiredBefore }, lastNumber } = log;
   const [sizes, numbers] = [new Map<string, number>(), new Set<number>()];
   const addListings = async () => {
-    const { lastName, sizes: listed } = await store.listPacks(after, countMax);
+    const { lastName, archived, sizes: listed } = await store.listPacks(after, countMax);
     for (const [name, bytes] of listed) sizes.set(name, bytes);
     for (const number of await store.listManifestsOnce()) numbers.add(number);
     const isInRange = (name: string) => name > after && name <= (lastName ?? name);
     const isMissing = ({ name, bytes, isDamaged }: Pack) => !isDamaged && isInRange(name) && sizes.get(name) !== bytes;
     const hasManifests = numbersFrom(header!.snapshotNumber, lastNumber).some((number) => !numbers.has(number));
-    return { lastName, hasManifests, packs: [...packs.values().filter(isMissing).map(({ name }) => name)] };
+    return { lastName, archived, hasManifests, packs: [...packs.values().filter(isMissing).map(({ name }) => name)] };
   };
   const missing = await store.readAgain(addListings, ({ packs, hasManifests }) => packs.length === 0 && !hasManifests);
   if (numbers.values().some((number) => number > lastNumber)) return null;

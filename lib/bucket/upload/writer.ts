@@ -21,6 +21,7 @@ import type { PartitionSource } from "../restore/source.ts";
 import { Tiers } from "../tiering/tiers.ts";
 import { adopt } from "../tiering/adoption.ts";
 import type { FenceReason } from "../types.ts";
+import { ReadBack } from "./read_back.ts";
 import { Round, RoundMemory } from "./round.ts";
 import { compareObjects, deleteExpired } from "./sweep.ts";
 
@@ -54,6 +55,7 @@ interface Session {
   readonly announcements: Announcements;
   readonly term: number;
   readonly memory: RoundMemory;
+  readonly readBack: ReadBack;
   /** Monotonic time. */
   sweepsAt: number;
   /** The name of the last pack that an unfinished sweep has seen, or null. */
@@ -252,6 +254,7 @@ export class Writer {
       announcements,
       term,
       memory: new RoundMemory(),
+      readBack: new ReadBack(this.#context, loaded.lastNumber, (damage) => this.repair(damage)),
       sweepsAt: io.clock.mono(),
       sweptTo: null,
       sweepProblem: null,
@@ -326,7 +329,7 @@ export class Writer {
 
   async #copy(session: Session): Promise<Round> {
     const { io, controller } = this.#context.services;
-    const { manifests, manifests: { catalog } } = session;
+    const { manifests, manifests: { catalog }, readBack } = session;
     const startedAt = io.clock.mono();
     // After this, the metadata is at least as new as in all earlier manifests.
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
@@ -347,6 +350,7 @@ export class Writer {
       mayLackChunks: !manifests.isContinuous,
       givenUp,
       lacking,
+      readBack,
     };
     const round = new Round(this.#context, draft, session.memory, options);
     const start = await round.run().finally(() => this.#lacking = lacking);
@@ -354,6 +358,7 @@ export class Writer {
     if (this.#context.isClosed) throw new StepFailed("The node has stopped");
     manifests.noteRound(start && { atMs: start.atMs, isCurrent: start.at === startedAt });
     await manifests.write(draft);
+    if (round.tiered.length > 0) await readBack.ofManifests(catalog.header!);
     this.#completeAt = start?.at ?? this.#completeAt;
     for (const [name] of checked) this.#checkedPacks.delete(name);
     for (const [topicId] of confirmed) this.#confirmed.delete(topicId);
@@ -370,6 +375,7 @@ export class Writer {
     round.problem = tierProblem ?? round.problem;
 
     if (session.sweptTo !== null || io.clock.mono() >= session.sweepsAt) await this.#sweep(session);
+    await readBack.ofSample(catalog);
     if (this.#isSnapshotDue(manifests)) {
       this.#hasDamagedManifests = false;
       await manifests.writeSnapshot();
@@ -408,6 +414,7 @@ export class Writer {
       const swept = await compareObjects(store, session.manifests, session.sweptTo ?? "", limits.sweptPacksMax);
       if (swept === null) throw new StepFailed("Another node or cluster has written to the bucket");
       this.repair(swept);
+      session.readBack.afterSweep(session.manifests.catalog, swept.archived);
       await deleteExpired(store, session.manifests, swept.expired);
       const pauseMs = Math.min(this.#cleanupDelayMs, limits.sweepMs * Math.max(1, session.manifests.catalog.packs.size / SWEEP_PACKS));
       if (session.sweptTo === null) session.sweepsAt = io.clock.mono() + pauseMs;
@@ -428,6 +435,7 @@ export class Writer {
       ...this.#fenceReason !== null && { fenceReason: this.#fenceReason },
       ageMs: this.#completeAt === null ? null : this.#context.services.io.clock.mono() - this.#completeAt,
       problem,
+      readProblem: this.#session?.readBack.problem ?? null,
       counts: catalog === undefined ? null : {
         lackingTopicCount: this.#lacking.size,
         damagedObjectCount: [...catalog.packs.values()].filter(isLeft).length,

@@ -50,13 +50,14 @@ export const status = command({
 });
 
 function healthFields({ health, undoMs, verification, lackingTopics = [] }: Status): Fields {
-  const { url, state, ageMs, lagMs, problem, damagedObjectCount, lackingTopicCount = 0, strayObjectCount = 0 } = health;
+  const { url, state, ageMs, lagMs, problem, readProblem = null, damagedObjectCount, lackingTopicCount = 0, strayObjectCount = 0 } = health;
   const lostTopicCount = health.lostTopicCount - lackingTopicCount;
   const fields: Fields = [
     ["Bucket", url],
     ["State", STATES[state]],
     ["Age of the copy", state === "read-only" ? null : `${durationText(ageMs)} (bucket.lag.ms is ${durationText(lagMs)})`],
     ["Problem", problem],
+    ["Not readable", readProblem === problem ? null : readProblem],
     ["Records missing", lackingTopics.length === 0 ? null : `in ${lackingTopics.join(", ")}. ${LACKING_ADVICE}`],
     ["Damaged", damagedObjectCount === 0 ? null : `${counted(damagedObjectCount, "object")}, not replaced yet`],
     ["Unknown", strayObjectCount === 0 ? null : `${counted(strayObjectCount, "object")} without a manifest. Run "barnabas doctor"`],

@@ -18,6 +18,8 @@ export interface ObjectStoreOptions {
 export interface StoredObject {
   readonly key: string;
   readonly bytes: number;
+  /** Set if the object can be read only while an operator has restored it. Some archives do not show in a listing. */
+  readonly isArchived?: true;
 }
 
 export interface ObjectStore {

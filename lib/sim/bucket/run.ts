@@ -147,6 +147,8 @@ export class BucketRun {
     if (this.#hasTiers) this.#checkTiers(site);
     site.inject(faults);
     this.#disturbStore(site, forMs);
+    // Packs without tiered records are only sampled, so they need the repair that follows any damage.
+    if (this.#is("damages") && !this.#is("salvages")) this.#store.behavior.forgetShare = this.#knob("forgetShare");
     for (let count = this.#is("salvages") ? 0 : this.#draws.below(1 + this.#knob("damages")); count > 0; count--) {
       this.#world.after(this.#draws.between(0, forMs), "store.damage", null, () => this.#damage(["packs/", "manifests/"]));
     }

@@ -20,6 +20,8 @@ export interface StoreBehavior {
   lateMsMax: number;
   /** Share of the reads that get a false 404 or wrong bytes, and of the objects that a listing leaves out. Each happens once for an object. */
   wrongShare: number;
+  /** Share of the packs that the store acknowledges, but drops or fills with zeros. `mend` cannot bring them back. */
+  forgetShare: number;
   /** The connection of a request without a reply is reset within this time. With Infinity, the caller waits until its deadline. */
   hangMsMax: number;
 }
@@ -39,7 +41,7 @@ interface Sender {
   readonly name: string;
 }
 
-const NO_FAULTS = { busyShare: 0, lostShare: 0, lateShare: 0, wrongShare: 0 };
+const NO_FAULTS = { busyShare: 0, lostShare: 0, lateShare: 0, wrongShare: 0, forgetShare: 0 };
 const KEY = /^[\w.-]+(?:\/[\w.-]+)*$/;
 const STORES = new WeakMap<World, Map<string, SimStore>>();
 
@@ -128,7 +130,8 @@ export class SimStore {
     return {
       url,
       close: () => calls.close(),
-      put: (key, bytes, deadline) => call("put", key, deadline, () => write(key, bytes)),
+      put: (key, bytes, deadline) =>
+        call("put", key, deadline, () => this.#forgets(key) ? this.#writeWrong(key, bytes) : write(key, bytes)),
       create: (key, bytes, deadline) =>
         call("create", key, deadline, () => {
           if (objects.has(key)) return false;
@@ -165,6 +168,15 @@ export class SimStore {
     const isWrong = wrongShare > 0 && !this.#wronged.has(`${op} ${key}`) && this.#draws.chance(wrongShare);
     if (isWrong) this.#wronged.add(`${op} ${key}`);
     return isWrong;
+  }
+
+  #forgets(key: string): boolean {
+    return this.behavior.forgetShare > 0 && key.startsWith("packs/") && this.#draws.chance(this.behavior.forgetShare);
+  }
+
+  /** A repeated request leaves the result of the first one alone, because the caller may have checked that. */
+  #writeWrong(key: string, { length }: Uint8Array): void {
+    if (!this.objects.has(key) && this.#draws.chance(0.5)) this.objects.set(key, new Uint8Array(length));
   }
 
   #split(keys: readonly string[]): readonly (readonly string[])[] {

@@ -114,6 +114,7 @@ function drawWorkload(draws: Draws, isFragile: boolean, hasExactClocks: boolean)
     confirms: flag(0.7),
     restoresAgain: flag(0.5),
     isQuietAgain: flag(0.5),
+    forgetShare: flag(0.7) * draws.skewed(0.05, 0.3),
   };
   return { kind: "bucket", clients: 1, operations: 1, knobs };
 }

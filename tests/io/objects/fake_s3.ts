@@ -17,6 +17,8 @@ export const errorReply = (status: number, code: string, more = "", headers = {}
   response.writeHead(status, headers).end(`<Error><Code>${code}</Code>${more}</Error>`);
 
 export class FakeS3 {
+  /** The keys that a lifecycle rule has archived. */
+  readonly archived = new Set<string>();
   readonly objects = new Map<string, Uint8Array>();
   readonly requests: Received[] = [];
   /** Replace the next replies. */
@@ -73,6 +75,7 @@ export class FakeS3 {
     if (key === "") return response.end(this.#page(url.searchParams));
     const object = this.objects.get(key);
     if (object === undefined) return fail(404, "NoSuchKey");
+    if (this.archived.has(key)) return fail(403, "InvalidObjectState");
     if (headers.range === undefined) return response.end(object);
     const [first, last] = headers.range.match(/\d+/g)!.map(Number) as [number, number];
     if (first >= object.length) return fail(416, "InvalidRange");
@@ -85,7 +88,8 @@ export class FakeS3 {
     const keys = [...this.objects.keys()].filter((key) => key.startsWith(query.get("prefix")!) && key > after).sort();
     const page = keys.slice(0, 1_000);
     const contents = page.map((key) =>
-      `<Contents><Key>${key.replaceAll("&", "&amp;")}</Key><Size>${this.objects.get(key)!.length}</Size></Contents>`
+      `<Contents><Key>${key.replaceAll("&", "&amp;")}</Key><Size>${this.objects.get(key)!.length}</Size>` +
+      `<StorageClass>${this.archived.has(key) ? "GLACIER" : "STANDARD"}</StorageClass></Contents>`
     );
     const next = keys.length > page.length ? `<NextContinuationToken>${btoa(page.at(-1)!)}</NextContinuationToken>` : "";
     return `<ListBucketResult><IsTruncated>${next !== ""}</IsTruncated>${next}${contents.join("")}</ListBucketResult>`;

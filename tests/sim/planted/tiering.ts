@@ -18,6 +18,13 @@ export const PLANTED: readonly PlantedBug[] = [
     "unsafe?.baseOffset ?? endOf(copy)",
     "unsafe?.baseOffset ?? log.stableOffset",
   ),
+  planted(
+    "records leave the disks although their pack was not read back",
+    "bucket/upload/read_back.ts",
+    "(pack) => this.#flawOf(pack))) {\n        if (flaw !== null)",
+    "() => Promise.resolve(null))) {\n        if (flaw !== null)",
+    150,
+  ),
   planted("records from the bucket are not checked", "bucket/tiering/chunk_index.ts", " || !isBlock(part.block, bytes)", "", 300),
   planted(
     "a merge drops the records that have left the disk",

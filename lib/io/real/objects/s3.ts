@@ -8,6 +8,7 @@ import { elementsOf, Refusal, textOf } from "./s3_errors.ts";
 
 /** Enough for a page of the longest keys. */
 const XML_BYTES_MAX = 8 * 1024 * 1024;
+const ARCHIVES = ["GLACIER", "DEEP_ARCHIVE"];
 const NOT_S3 = "the response is not that of an S3 server. Check AWS_ENDPOINT_URL";
 
 export class S3Store implements ObjectStore {
@@ -100,7 +101,8 @@ export class S3Store implements ObjectStore {
     const objects = elementsOf(xml, "Contents").flatMap((entry): StoredObject[] => {
       const name = textOf(entry, "Key");
       const key = name.slice(this.#prefix.length);
-      return name.startsWith(this.#prefix + prefix) && isKey(key) ? [{ key, bytes: Number(textOf(entry, "Size")) }] : [];
+      if (!name.startsWith(this.#prefix + prefix) || !isKey(key)) return [];
+      return [{ key, bytes: Number(textOf(entry, "Size")), ...ARCHIVES.includes(textOf(entry, "StorageClass")) && { isArchived: true } }];
     });
     const [hasMore, token] = [textOf(xml, "IsTruncated") === "true", textOf(xml, "NextContinuationToken")];
     // The next page starts after the last key, so another order would hide objects or never end.

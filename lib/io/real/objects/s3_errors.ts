@@ -31,7 +31,11 @@ const KNOWN: Readonly<Record<string, readonly [code: string, advice: string]>> =
   ExpiredToken: ["EACCES", RENEW],
   InvalidToken: ["EACCES", RENEW],
   RequestTimeTooSkewed: ["EACCES", "the clock of this machine differs too much from that of the server. Set the clock"],
-  InvalidObjectState: ["EPROTO", "the object is archived. Restore it, and remove the lifecycle rule that archives objects"],
+  InvalidObjectState: [
+    "EPROTO",
+    "objects are archived, but not lost. Remove the lifecycle rule that archives them, " +
+    "restore them, and copy each onto itself with the storage class STANDARD",
+  ],
 };
 /** Besides all errors of the server. A conflict means that another conditional write of the key is in progress. */
 const TEMPORARY = ["SlowDown", "InternalError", "RequestTimeout", "BadDigest", "ConditionalRequestConflict", "OperationAborted"];

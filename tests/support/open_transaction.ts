@@ -1,8 +1,9 @@
 /** A transaction that stays open while a test continues. */
+import type { ClientOptions } from "../../lib/client/mod.ts";
 import { Producer } from "../../lib/connect.ts";
 
 /** Writes a record to partition 0. The end of the scope commits the transaction, if the test has not. */
-export async function openTransaction({ bootstrapServers }: { readonly bootstrapServers: readonly string[] }, topic: string) {
+export async function openTransaction({ bootstrapServers }: Pick<ClientOptions, "bootstrapServers">, topic: string) {
   const producer = await Producer.connect({ bootstrapServers, transactionalId: crypto.randomUUID(), transactionTimeoutMs: 900_000 });
   const [sent, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const committed = producer.transaction(async (transaction) => {

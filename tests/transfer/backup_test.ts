@@ -43,11 +43,10 @@ test("a secured node is restored into a cluster, with offsets, transactions, gro
   ]);
   await admin.alterQuotas({ user: "alice" }, { producer_byte_rate: 1000 });
   const directory = newDirectory();
-  await producer.transaction(async (open) => {
-    await open.send(record("open"));
+  {
     await using cluster = openCluster(io, source);
     expect(await createBackup(task(directory), cluster, ALL)).toMatchObject({ recordCount: 3, groupCount: 2, userCount: 2, notes: [] });
-  });
+  }
   for (const name of ["backup-1.json", "records/1-1.log"]) expect(statSync(`${directory}/${name}`).mode & 0o777).toBe(0o600);
 
   await using limited = openCluster(io, { ...source, sasl: login("alice") });

@@ -100,13 +100,13 @@ test("mirror copies only committed records, and moves groups neither past the co
   await producer.transaction(async (open) => void await open.send({ ...ORDERS, value: "a" }));
   await producer.transaction(async (open) => {
     await open.send({ ...ORDERS, value: "b" });
-    await source.admin.alterGroupOffsets("eager", [{ ...ORDERS, offset: 5 }]);
+    await source.admin.alterGroupOffsets("eager", [{ ...ORDERS, offset: 9 }]);
     expect(await once(source.options, target.options)).toMatchObject({
       code: 1,
       out: expect.stringContaining("Lag 1: 1 topic, 1 partition, 1 record copied\n"),
       error: expect.stringContaining("open transactions"),
     });
-    expect(await target.admin.listGroupOffsets("eager")).toMatchObject([{ offset: 4 }]);
+    expect(await target.admin.listGroupOffsets("eager")).toEqual([]);
   });
   for (const [group, offset] of [["moved", 1], ["active", 5]] as const) {
     await source.admin.alterGroupOffsets(group, [{ ...ORDERS, offset }]);
@@ -115,14 +115,11 @@ test("mirror copies only committed records, and moves groups neither past the co
   await using member = await Consumer.connect({ ...target.options, groupId: "active", autoOffsetReset: "earliest" });
   await member.subscribe(["orders"]);
   await member[Symbol.asyncIterator]().next();
-  await producer.transaction(async (open) => {
-    // This record is accepted only after the marker of the previous transaction.
-    await open.send({ ...ORDERS, value: "c" });
-    const { notes } = await mirrorOf(source, target)();
-    expect(notes).toEqual([expect.stringMatching(/further.*: moved$/), expect.stringMatching(/with members.*: active$/)]);
-  });
+  const round = mirrorOf(source, target);
+  while (!(await round()).isCaughtUp);
+  expect((await round()).notes).toEqual([expect.stringMatching(/further.*: moved$/), expect.stringMatching(/with members.*: active$/)]);
   expect(await target.read()).toBe("2a 4b");
-  expect(await target.admin.listGroupOffsets("eager")).toMatchObject([{ offset: 5 }]);
+  expect(await target.admin.listGroupOffsets("eager")).toMatchObject([{ offset: 6 }]);
   expect(await target.admin.listGroupOffsets("moved")).toMatchObject([{ offset: 3 }]);
 });
 

@@ -6,9 +6,10 @@ import { STANDARD_AUTHORIZER } from "../../lib/config/mod.ts";
 import { errorName, ExportSharePositions, ImportSharePositions, ShareFetch, type Uuid } from "../../lib/protocol/mod.ts";
 import { decodeWindow, encodeWindow, mergedWindow, type RecordRange, type StoredWindow, windowAt } from "../../lib/state/share/mod.ts";
 import { createBackup, Mirror, restoreBackup } from "../../lib/transfer/mod.ts";
-import { Admin, type ClientOptions, Producer, ShareConsumer } from "../../mod.ts";
+import { Admin, type ClientOptions, ShareConsumer } from "../../mod.ts";
 import { io } from "../client/setup.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { openTransaction } from "../support/open_transaction.ts";
 import { ALL, at, cli, directories, produce, SMALL, startBroker, task } from "./support.ts";
 
 setDefaultTimeout(60_000);
@@ -150,29 +151,27 @@ test("backups and restores of single topics have the settings of their share gro
   expect(await target.positions()).toEqual({ "jobs-0": "1-1 delayed 1, 3" });
 });
 
-test.each([
-  ["jobs", { "jobs-0": "5", "dlq.jobs-0": "0" }],
-  ["dlq.jobs", { "jobs-0": "0", "dlq.jobs-0": "1" }],
-])("with an open transaction in %s, no copy finishes a job whose record or dead letter it lacks", async (topic, expected) => {
-  await using source = await startSource();
-  await produce(source.options, "dlq.jobs", ["x"]);
-  await using producer = await Producer.connect({ ...source.options, transactionalId: "writer" });
-  await using restored = await start();
-  await using mirrored = await start();
-  const round = mirrorOf(source, mirrored);
-  await producer.transaction(async (open) => {
-    await open.send({ topic, partition: 0, value: "f" });
-    await source.put(windowAt(topic === "jobs" ? 6 : 5));
+test.each(["jobs", "dlq.jobs"])(
+  "with an open transaction in %s, no copy finishes a job whose record or dead letter it lacks",
+  async (topic) => {
+    await using source = await startSource();
+    await produce(source.options, "dlq.jobs", ["x"]);
+    await using restored = await start();
+    await using mirrored = await start();
+    const round = mirrorOf(source, mirrored);
+    await using open = await openTransaction(source.options, topic);
+    await source.put(windowAt(5));
     await source.put(windowAt(1), "dlq.jobs");
     const directory = newDirectory();
-    expect((await createBackup(task(directory), source.cluster, ALL)).notes).toContainEqual(
-      expect.stringContaining("would repeat records"),
-    );
+    await createBackup(task(directory), source.cluster, { ...ALL, transactionWaitMs: 0 });
     await restoreBackup(task(directory), restored.cluster, ALL);
     await round();
-    expect([await restored.positions(), await mirrored.positions()]).toEqual([expected, expected]);
-  });
-});
+    expect([await restored.positions(), await mirrored.positions()]).toEqual([{ "jobs-0": "0", "dlq.jobs-0": "0" }, {}]);
+    await open.commit();
+    while (!(await round()).isCaughtUp);
+    expect(await mirrored.positions()).toEqual({ "jobs-0": "5", "dlq.jobs-0": "1" });
+  },
+);
 
 test("mirror follows a share group, writes nothing while it rests, and leaves a group with members alone", async () => {
   await using source = await startSource();

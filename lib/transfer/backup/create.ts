@@ -8,13 +8,17 @@ import { brokersOf, openSession, type Session, withNames } from "../copy/session
 import { clusterEntries, ownSettings } from "../copy/settings.ts";
 import { readShareGroup, shareGroupWithin } from "../copy/share_groups.ts";
 import { isCompacted, replicationFactorOf, type TopicSettings, topicSettingsOf } from "../copy/topics.ts";
-import { sumOf, TransferFailed, valueOf } from "../copy/types.ts";
+import { nameOf, sumOf, TransferFailed, valueOf } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
 import { lastCopiesOf, latestCopies } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";
 import { type BackupResult, type ClusterBackup, type Manifest, NO_CLUSTER_PARTS, summaryOf, type TopicBackup } from "./manifest.ts";
 import { type CopiedPartition, copyPartition, type Range, rangesOf, type Run } from "./partition.ts";
 
+const TRANSACTION_WAIT_MS = 900_000;
+const PAUSE_MS = { first: 10, longest: 1_000 };
+const REWOUND =
+  'All groups would start at the beginning, because open transactions may hide their results. See "barnabas transaction list" for';
 const DISK_FULL = ["ENOSPC", "EDQUOT"];
 /** A valid name that stands for the topics without ACLs of their own. */
 const ANY_OTHER_TOPIC = "-";
@@ -26,6 +30,8 @@ export interface BackupOptions {
   readonly isFull: boolean;
   /** Number of backups that the directory keeps whole, including the new one. */
   readonly keep: number;
+  /** How long the groups wait for open transactions. By default, the longest time that Kafka allows a transaction. */
+  readonly transactionWaitMs?: number;
 }
 
 /** A topic on its way into the backup. */
@@ -60,7 +66,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
       );
     }
     const [number, createdAtMs] = [await directory.begin(), io.clock.wall()];
-    const content = await copyCluster({ ...session, directory, number, isFull: options.isFull }, options.topics, earlier);
+    const content = await copyCluster({ ...session, directory, number, isFull: options.isFull }, options, earlier);
     const scope = options.topics.length === 0 ? "cluster" : "topics";
     const manifest: Manifest = { number, clusterId, createdAtMs, scope, ...content, notes: session.notes.sentences };
     session.work.begin("finishing");
@@ -83,7 +89,8 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
   }
 }
 
-async function copyCluster(run: Run, names: readonly string[], earlier: readonly Manifest[]) {
+async function copyCluster(run: Run, options: BackupOptions, earlier: readonly Manifest[]) {
+  const { topics: names, transactionWaitMs = TRANSACTION_WAIT_MS } = options;
   const { admin, work, notes } = run;
   work.begin("preparing");
   // Offsets are read before the records, so that consumers repeat records after a restore and never skip any.
@@ -103,6 +110,10 @@ async function copyCluster(run: Run, names: readonly string[], earlier: readonly
   const parts = names.length === 0 ? await readClusterParts(run) : NO_CLUSTER_PARTS;
   if (names.length === 0) await noteHiddenTopics(run, parts.acls);
   await work.map(plans, (plan) => prepare(run, plan));
+  const rows = [...groups.flatMap(({ offsets }) => offsets), ...shareGroups.flatMap(({ positions }) => positions)];
+  const hasPositions = rows.some(({ topic }) => names.length === 0 || names.includes(topic));
+  const unfinished = hasPositions ? await awaitTransactions(run, plans, transactionWaitMs) : [];
+  notes.leaveOut(REWOUND, unfinished);
 
   const newOffsets = ({ ranges, previous }: Plan) =>
     sumOf(ranges, ({ partition, start, end }) => Math.max(0, end - Math.max(start, previous?.partitions[partition]?.endOffset ?? 0)));
@@ -119,18 +130,35 @@ async function copyCluster(run: Run, names: readonly string[], earlier: readonly
   const replicas = new Set(all.flatMap(({ partitions }) => partitions.flatMap(({ replicas }) => replicas)));
   const isSingleNode = replicas.size <= 1 && (await brokersOf(run)).length === 1;
   const topics = plans.filter(({ isDeleted }) => !isDeleted).map((plan) => topicOf(run, plan, isSingleNode));
-  const byName = new Map(topics.map(({ name, partitions }) => [name, partitions]));
-  const ofConsumers = withinRecords(groups, ({ topic, partition }) => byName.get(topic)?.[partition]?.endOffset);
-  const copied = new Map(plans.filter(({ isDeleted }) => !isDeleted).map((plan) => [plan.view.name, copiedRecords(plan)]));
-  const ofWorkers = shareGroups.map((group) => shareGroupWithin(group, (topic) => copied.get(topic), notes).copy)
+  const copied = new Map(topics.map(({ name, topicId, partitions }) => {
+    return [name, { topicId, ends: partitions.map(({ startOffset, endOffset }) => unfinished.length > 0 ? startOffset : endOffset) }];
+  }));
+  const ofConsumers = withinRecords(groups, ({ topic, partition }) => copied.get(topic)?.ends[partition]);
+  const ofWorkers = shareGroups.map((group) => shareGroupWithin(group, (topic) => copied.get(topic), notes))
     .filter(({ offsets, settings }) => offsets.length > 0 || names.length === 0 && Object.keys(settings).length > 0);
   return { topics, groups: [...ofConsumers, ...ofWorkers], cluster: parts };
 }
 
-const copiedRecords = ({ view, ranges, copies }: Plan) => ({
-  topicId: view.topicId,
-  partitions: ranges.map(({ partition, highWatermark }) => ({ end: copies[partition]!.copy.endOffset, sourceEnd: highWatermark })),
-});
+/**
+ * Extends the ranges until they include their first high watermarks, below which are the results of all work that the groups had finished
+ * (decision 97). Names the partitions in which a transaction has outlasted `waitMs`.
+ */
+async function awaitTransactions(run: Run, plans: readonly Plan[], waitMs: number): Promise<readonly string[]> {
+  const { io: { clock, timers }, work } = run;
+  const firstRanges = new Map(plans.map((plan) => [plan, plan.ranges]));
+  const shortRanges = (plan: Plan) =>
+    plan.isDeleted
+      ? []
+      : plan.ranges.filter(({ end, highWatermark }, at) => end < Math.min(highWatermark, firstRanges.get(plan)![at]!.highWatermark));
+  const until = clock.mono() + waitMs;
+  for (let pauseMs = PAUSE_MS.first;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS.longest)) {
+    const waiting = plans.filter((plan) => shortRanges(plan).length > 0);
+    if (waiting.length === 0 || clock.mono() >= until) return waiting.flatMap(shortRanges).map(nameOf);
+    work.begin("waiting for transactions");
+    await new Promise<void>((resolve) => timers.after(pauseMs, resolve));
+    await work.map(waiting, (plan) => prepare(run, plan));
+  }
+}
 
 /** A list of topics silently lacks those that ACLs hide. A request by name is refused instead, even if the topic does not exist. */
 async function noteHiddenTopics({ admin, notes }: Session, acls: ClusterBackup["acls"]): Promise<void> {

@@ -18,8 +18,8 @@ export interface ShareGroupState {
 
 export interface CopiedRecords {
   readonly topicId: string;
-  /** For each partition, the end of the copy if it is usable, and the source's high watermark at a time after the group was read. */
-  readonly partitions: readonly { readonly end: number | undefined; readonly sourceEnd: number }[];
+  /** For each partition, the end of the copy if it is usable. */
+  readonly ends: readonly (number | undefined)[];
 }
 
 /** Call this before the ends of the partitions are read. The dead letter of a finished record is then below these ends. */
@@ -37,38 +37,27 @@ export async function readShareGroup(session: Session, groupId: string): Promise
   return { groupId, positions, settings: await groupSettings(session, groupId) };
 }
 
-/**
- * Keeps the positions in the copied topics, up to the ends of the copies. A record is also finished when it has moved to the dead-letter
- * topic, or back from there. So if the copy of one side is incomplete, the positions on the other side claim no progress.
- */
+/** Keeps the positions in the copied topics, up to the ends of the copies. */
 export function shareGroupWithin(
   { groupId, settings, positions }: ShareGroupState,
   copyOf: (topic: string) => CopiedRecords | undefined,
   notes: Notes,
-): { readonly copy: GroupCopy; readonly isHeldBack: boolean } {
+): GroupCopy {
   const deadLetters = settings["errors.deadletterqueue.topic.name"] ?? "";
-  const isShort = (topic: string) => copyOf(topic)?.partitions.some(({ end = 0, sourceEnd }) => end < sourceEnd) === true;
-  const lacksLetters = isShort(deadLetters);
-  const lacksJobs = [...new Set(positions.map(({ topic }) => topic))].some((topic) => topic !== deadLetters && isShort(topic));
-  let isHeldBack = false;
   const offsets = positions.flatMap(({ topic, topicId, partition, window: whole }) => {
     const copy = copyOf(topic);
-    const end = copy?.partitions[partition]?.end;
+    const end = copy?.ends[partition];
     if (end === undefined || (topicId !== null && topicId !== copy!.topicId)) return [];
-    const mustWait = topic === deadLetters ? lacksJobs : lacksLetters;
-    isHeldBack ||= mustWait;
-    const { endOffset, ranges } = windowBelow(whole, mustWait ? 0 : end);
+    const { endOffset, ranges } = windowBelow(whole, end);
     // The target must not write dead letters by itself, because its dead-letter topic would no longer be a copy.
     const pending = ranges.map((range) => range.state === "delayed" ? range : { ...range, state: "available" as const });
     const window = { ...windowAt(endOffset), ranges: pending };
     return [{ topic, partition, offset: windowStart(window), metadata: encodeWindow(window).toBase64() }];
   });
-  const text = "These share groups would repeat records, because the copy lacks the latest records of their topics or dead-letter topics";
-  notes.add(text, isHeldBack ? [groupId] : []);
   if (deadLetters !== "" && offsets.length > 0 && copyOf(deadLetters) === undefined) {
     notes.add("The copy has share groups without their dead jobs, because it lacks these topics", [deadLetters]);
   }
-  return { copy: { groupId, isShare: true, settings, offsets }, isHeldBack };
+  return { groupId, isShare: true, settings, offsets };
 }
 
 /**

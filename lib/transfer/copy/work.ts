@@ -8,7 +8,7 @@ const CONCURRENCY = 8;
 export const REQUEST_ITEMS_MAX = 200;
 
 export interface TransferProgress {
-  readonly phase: "preparing" | "verifying" | "copying" | "finishing";
+  readonly phase: "preparing" | "waiting for transactions" | "verifying" | "copying" | "finishing";
   /** The work of this phase, in offsets while a backup copies and otherwise in bytes. `total` is 0 if it is unknown. */
   readonly done: number;
   readonly total: number;

@@ -6,9 +6,9 @@ import type { SchemaProblem } from "../../registry/review/mod.ts";
 import { checkImports } from "../copy/access.ts";
 import { activeGroups, commitOffsets, compareOffsets, groupIds, readGroups, withinRecords } from "../copy/groups.ts";
 import { Notes, openSession, type Session, withNames } from "../copy/session.ts";
-import type { ShareGroupState } from "../copy/share_groups.ts";
 import { sumOf, TransferFailed } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
+import { awaitedBy, type Cut, cutOf, hasAllEnds, type Positions } from "./cut.ts";
 import { checkKeys, locate } from "./positions.ts";
 import { copyRecords } from "./records.ts";
 import { attempt, attemptEach, type Copy, type MirroredTopic, type Round, stop } from "./round.ts";
@@ -79,6 +79,8 @@ export class Mirror {
   readonly #schemas = new SchemaReport();
   readonly #shareGroups = new ShareGroupMirror();
   #topics: readonly MirroredTopic[] = [];
+  /** The oldest positions that wait for records. So positions advance even if the copy is always behind. */
+  #waiting: Cut | null = null;
 
   constructor(io: Io, source: Cluster, target: Cluster, options: MirrorOptions) {
     this.#io = io;
@@ -112,7 +114,7 @@ export class Mirror {
     let [isCaughtUp, isCutShort, hasBlockedGroups] = [false, false, false];
     await attempt(round, async () => {
       if (isFull) await this.#findTopics(round);
-      const shareGroups = isFull ? await this.#shareGroups.read(round) : [];
+      const positions = isFull ? await attempt(round, () => this.#readPositions(round)) : null;
       const located = await locate(round, this.#topics);
       isCaughtUp = this.#topics.every(isComplete);
       if (isFull) await alignTopics(round, this.#topics);
@@ -125,7 +127,12 @@ export class Mirror {
       await checkKeys(round, this.#topics, new Set(ready));
       if (!isFull) return;
       await attempt(round, () => this.#schemas.update(round, this.#topics.find(({ source }) => source.name === SCHEMAS_TOPIC)));
-      hasBlockedGroups = await this.#copyOffsets(round, shareGroups, new Set(located));
+      if (positions === null) return;
+      const latest = cutOf(positions, located);
+      const cut = this.#nextCut(round, latest, located);
+      // A topic or a partition may have been created during this round.
+      isCaughtUp &&= cut === latest || this.#topics.some(({ copies }) => copies.some(({ failure }) => failure !== null));
+      if (cut !== null) hasBlockedGroups = await this.#copyOffsets(round, cut);
     });
     const copies = this.#topics.flatMap(({ copies }) => copies);
     return {
@@ -152,12 +159,15 @@ export class Mirror {
     return { source: sessionOf(source), target: sessionOf(target), problems: new Set(), gaps: [], notes, recordCount: 0 };
   }
 
+  #isChosen(name: string): boolean {
+    const { topics, excluded } = this.#options;
+    return (topics.length === 0 || topics.some((one) => matches(one, name))) && !excluded.some((one) => matches(one, name));
+  }
+
   async #findTopics(round: Round): Promise<void> {
-    const { topics, excluded, replicationFactor } = this.#options;
+    const { replicationFactor } = this.#options;
     const listed = await round.source.admin.listTopics();
-    const wanted = listed.filter(({ name }) =>
-      (topics.length === 0 || topics.some((one) => matches(one, name))) && !excluded.some((one) => matches(one, name))
-    );
+    const wanted = listed.filter(({ name }) => this.#isChosen(name));
     const names = new Set(wanted.map(({ name }) => name));
     noteMissingRegistry(round, listed, names);
     const settings = await readSettings(round, round.source, [...names]);
@@ -180,27 +190,43 @@ export class Mirror {
     });
   }
 
-  /** Returns `hasBlockedGroups` of the status. @param located the copies whose ends were read after `shareGroups`. */
-  async #copyOffsets(round: Round, shareGroups: readonly ShareGroupState[], located: ReadonlySet<Copy>): Promise<boolean> {
-    const { source, target } = round;
-    const all = await readGroups(source, (await groupIds(source)).consumer, false);
-    // Offsets name their topic. If the source has created it again meanwhile, they belong to the new topic.
-    const sourceIds = new Map((await source.admin.listTopics()).map(({ name, topicId }) => [name, topicId]));
+  /** Call this before the ends of the partitions are read. The results of all finished work are then below these ends. */
+  async #readPositions(round: Round): Promise<Positions> {
+    const { source } = round;
+    const ids = await groupIds(source);
+    const [groups, shareGroups] = [await readGroups(source, ids.consumer, false), await this.#shareGroups.read(round, ids.share)];
+    return { groups, shareGroups, topics: (await source.admin.listTopics()).filter(({ name }) => this.#isChosen(name)) };
+  }
+
+  /** Returns the latest positions that the target may get, or null. */
+  #nextCut({ notes }: Round, latest: Cut, located: readonly Copy[]): Cut | null {
+    const awaited = (cut: Cut) => awaitedBy(cut, latest.topics, located);
+    const waiting = this.#waiting;
+    const ready = [latest, waiting].find((cut) => cut !== null && awaited(cut).length === 0) ?? null;
+    if (ready !== null || waiting === null) this.#waiting = ready !== latest && hasAllEnds(latest) ? latest : null;
+    const hasGroups = latest.groups.length + latest.shareGroups.length > 0;
+    if (ready === null && hasGroups) {
+      notes.add("The offsets of all groups wait until the target has the earlier records of", awaited(latest));
+    }
+    return ready;
+  }
+
+  /** Returns `hasBlockedGroups` of the status. */
+  async #copyOffsets(round: Round, { groups, shareGroups, topics }: Cut): Promise<boolean> {
+    const { target } = round;
+    // Offsets name their topic. If the source has created it again before they were read, they belong to the new topic.
+    const sourceIds = new Map(topics.map(({ name, topicId }) => [name, topicId]));
     const endOf = ({ topic, partition }: TopicPartition) => {
       const known = this.#known.get(topic);
       const copy = known?.isReady ? known.copies[partition] : undefined;
       return copy?.failure === null && copy.topicId === sourceIds.get(topic) ? copy.position ?? undefined : undefined;
     };
-    const copied = new Map(this.#topics.map(({ source: { name, topicId, partitions: all }, copies }) => {
-      const partitions = all.map(({ partition }) => {
-        const copy = copies[partition];
-        return { end: endOf({ topic: name, partition }), sourceEnd: copy !== undefined && located.has(copy) ? copy.end : Infinity };
-      });
-      return [name, { topicId, partitions }];
+    const copied = new Map(topics.map(({ name: topic, topicId, partitions }) => {
+      return [topic, { topicId, ends: partitions.map(({ partition }) => endOf({ topic, partition })) }];
     }));
     const active = await activeGroups(target);
     const blocked = [...await this.#shareGroups.copy(round, shareGroups, (topic) => copied.get(topic), active)];
-    await attemptEach(round, withinRecords(all, endOf), async (group) => {
+    await attemptEach(round, withinRecords(groups, endOf), async (group) => {
       if (!active.has(group.groupId)) await commitOffsets(target, group);
       else if ((await compareOffsets(target, group)).missing.length > 0) blocked.push(group.groupId);
     });

@@ -1,20 +1,19 @@
 /** Gives the target the settings and the progress of the source's share groups. */
 import { KafkaError } from "../../client/mod.ts";
-import { FURTHER_IN_TARGET, type GroupCopy, groupIds, groupSettings } from "../copy/groups.ts";
+import { FURTHER_IN_TARGET, type GroupCopy, groupSettings } from "../copy/groups.ts";
 import type { Session } from "../copy/session.ts";
 import { changeSettings, settingChanges, textOf } from "../copy/settings.ts";
 import { type CopiedRecords, importShareGroup, readShareGroup, type ShareGroupState, shareGroupWithin } from "../copy/share_groups.ts";
-import { attempt, attemptEach, type Round } from "./round.ts";
+import { attemptEach, type Round } from "./round.ts";
 
 export class ShareGroupMirror {
   /** Settings that the target has refused, as `name=value`. */
   readonly #refused = new Set<string>();
 
   /** Reads the share groups of the source. A failure is a problem of the round, and does not hold up the records. */
-  async read(round: Round): Promise<readonly ShareGroupState[]> {
+  async read(round: Round, ids: readonly string[]): Promise<readonly ShareGroupState[]> {
     const groups: ShareGroupState[] = [];
-    const ids = await attempt(round, () => groupIds(round.source));
-    await attemptEach(round, ids?.share ?? [], async (groupId) => void groups.push(await readShareGroup(round.source, groupId)));
+    await attemptEach(round, ids, async (groupId) => void groups.push(await readShareGroup(round.source, groupId)));
     return groups;
   }
 
@@ -27,11 +26,11 @@ export class ShareGroupMirror {
   ): Promise<readonly string[]> {
     const { target, notes } = round;
     const blocked: string[] = [];
-    const groups = states.map((state) => shareGroupWithin(state, copyOf, notes)).filter(({ copy }) => copy.offsets.length > 0);
-    await attemptEach(round, groups, async ({ copy: group, isHeldBack }) => {
+    const groups = states.map((state) => shareGroupWithin(state, copyOf, notes)).filter(({ offsets }) => offsets.length > 0);
+    await attemptEach(round, groups, async (group) => {
       if (!active.has(group.groupId)) await this.#copySettings(target, group);
       try {
-        if (await importShareGroup(target, group) && !isHeldBack) notes.add(FURTHER_IN_TARGET, [group.groupId]);
+        if (await importShareGroup(target, group)) notes.add(FURTHER_IN_TARGET, [group.groupId]);
       } catch (error) {
         if (!(error instanceof KafkaError && error.error === "NON_EMPTY_GROUP")) throw error;
         blocked.push(group.groupId);

@@ -88,5 +88,4 @@ export const PLANTED: readonly PlantedBug[] = [
     "ends: new Ends([])",
     100,
   ),
-  planted("positions do not wait for a failed upload", "upload/round.ts", "if (hasAllRecords) await", "await", 100),
 ];

@@ -75,7 +75,10 @@ function drawSettings(draws: Draws): Knobs {
   };
 }
 
-const drawAbsences = (draws: Draws): Knobs => ({ wrongShare: draws.chance(0.4) ? draws.skewed(0.05, 0.8) : 0 });
+const drawAbsences = (draws: Draws): Knobs => ({
+  wrongShare: draws.chance(0.4) ? draws.skewed(0.05, 0.8) : 0,
+  forgetShare: draws.chance(0.7) ? draws.skewed(0.05, 0.3) : 0,
+});
 
 function drawWorkload(draws: Draws, isFragile: boolean, hasExactClocks: boolean): WorkloadPlan {
   const flag = (chance: number) => draws.chance(chance) ? 1 : 0;
@@ -114,7 +117,6 @@ function drawWorkload(draws: Draws, isFragile: boolean, hasExactClocks: boolean)
     confirms: flag(0.7),
     restoresAgain: flag(0.5),
     isQuietAgain: flag(0.5),
-    forgetShare: flag(0.7) * draws.skewed(0.05, 0.3),
   };
   return { kind: "bucket", clients: 1, operations: 1, knobs };
 }

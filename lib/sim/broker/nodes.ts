@@ -34,6 +34,8 @@ export interface NodesOptions {
 const COPIES_MIN = 2;
 /** Interval at which a fault that must wait is tried again. */
 const RETRY_MS = 20;
+/** Longer than any run. */
+const OFF_MS = 86_400_000;
 
 export class Nodes {
   /** Ids of the records whose last copy was on a bad disk. */
@@ -215,6 +217,21 @@ export class Nodes {
     } else {
       damageStartFiles(disk, fault.kind);
     }
+  }
+
+  /** Returns the files of each node at this moment. */
+  copyDisks(): readonly ReadonlyMap<string, Uint8Array>[] {
+    return this.#nodes.map(({ disk }) => disk.copyFiles());
+  }
+
+  /** Call this before `start`. */
+  restoreDisks(disks: readonly ReadonlyMap<string, Uint8Array>[]): void {
+    for (const [at, files] of disks.entries()) this.#nodes[at]!.disk.restoreFiles(files);
+  }
+
+  /** Takes the power from all nodes until `heal`. */
+  powerOff(): void {
+    for (const { supervised } of this.#members) supervised.apply({ kind: "powerLoss", at: 0, node: 1, forMs: OFF_MS });
   }
 
   /** Takes the power from all nodes for ever. */

@@ -24,15 +24,14 @@ import { administer, Batch, createTopics, elect, electAll, electIfLeaderless, op
 import { type Content, differenceOf, readContent } from "./content.ts";
 import { readAllHistory, readHistory } from "./historian.ts";
 import { leftoverOf, orphansOf, unprotectedLossOf } from "./leftovers.ts";
-import { appliesTo, type Shared, Site } from "./site.ts";
+import { LONG_UNDO_MS, makeAndCorrect, MISTAKES, type Steps } from "./mistakes.ts";
+import { appliesTo, type Shared, Site, type SiteOptions } from "./site.ts";
 import { isChange, SimStore } from "./store.ts";
 import { TierChecks } from "./tier_checks.ts";
 import { switchTiering } from "./tiered_topics.ts";
 import { AGING, EVENTS } from "./topics.ts";
 import { ask, checkUndo, confirmLosses, makeMistakes, type Undo } from "./undo.ts";
 
-/** An undo time that does not end within a run. */
-export const LONG_UNDO_MS = 86_400_000;
 /** Time limit for each step after the faults. */
 const STEP_MS_MAX = 60_000;
 /** The same if requests to the store hang until their deadlines. */
@@ -110,6 +109,8 @@ export class BucketRun {
       if (this.#hasTiers) this.#store.mend();
       this.#until("The first copy", () => first.claim > 0);
     }
+    const mistake = MISTAKES[this.#knob("mistake")]!;
+    if (mistake !== null) this.#makeMistake(first, mistake);
     if (this.#is("rescues")) return this.#rescue(first);
     let last = this.#is("salvages")
       ? this.#salvage(first)
@@ -123,13 +124,13 @@ export class BucketRun {
     this.#stop(last);
   }
 
-  #newSite(mode: typeof BUCKET_MODES[number], nodes: number): Site {
+  #newSite(mode: typeof BUCKET_MODES[number], nodes: number, options: SiteOptions = {}): Site {
     const knobs: Record<string, number> = { ...this.#plan.knobs, [BUCKET_MODE]: BUCKET_MODES.indexOf(mode) };
     // Retention is then overdue in the restored cluster, and must wait for the confirmation.
     if (mode === "copy" && this.#is("delaysCleanup")) delete knobs["log.retention.check.interval.ms"];
     if (mode !== "copy" && this.#is("grows")) knobs[FOUNDERS] = 1;
     this.#note(`a cluster of ${nodes} starts in the mode ${mode}`);
-    return new Site(this.#shared, { ...this.#plan, nodes, knobs });
+    return new Site(this.#shared, { ...this.#plan, nodes, knobs }, options);
   }
 
   #drawFaults({ plan: { nodes } }: Site, horizonMs: number): readonly Fault[] {
@@ -169,6 +170,7 @@ export class BucketRun {
 
   #checkTiers(site: Site): void {
     const conditions = { hasExactClocks: this.#is("hasExactClocks"), hasDamage: this.#is("damages") };
+    this.#tierChecks?.stop();
     this.#tierChecks = new TierChecks(this.#world, site, this.#store, conditions);
   }
 
@@ -186,6 +188,38 @@ export class BucketRun {
       const machine = draws.chance(0.5) ? null : nodeName(1 + draws.below(site.plan.nodes));
       this.#world.after(draws.between(0, forMs), "store.outage", null, () => store.interrupt(kind, lastsMs, machine));
     }
+  }
+
+  #makeMistake(site: Site, mistake: NonNullable<typeof MISTAKES[number]>): void {
+    this.#note(`the mistake ${mistake}`);
+    site.stopClients();
+    site.heal();
+    this.#store.heal();
+    if (this.#hasTiers) this.#store.mend();
+    this.#read(site);
+    this.#checkUndos(site);
+    const steps: Steps = {
+      ...{ world: this.#world, store: this.#store, draws: this.#draws, lagMs: this.#lagMs },
+      newSite: (mode, nodes, options) => this.#newSite(mode, nodes, options),
+      write: (site) => this.#write(site),
+      pass: (ms) => this.#pass(ms),
+      until: (what, isDone) => this.#until(what, isDone),
+      run: (site, what, body) => this.#run(site, what, body),
+      call: (site, what, call) => this.#call(site, what, call),
+    };
+    // The manifests of a rival say nothing about this cluster.
+    const hasRival = mistake === "clone" || mistake === "restore";
+    if (hasRival) this.#tierChecks?.stop();
+    makeAndCorrect(steps, site, mistake);
+    this.#run(site, "Reading the history", (client) => readAllHistory(client, site));
+    this.#shared.count(`mistake.${mistake}`);
+    // The fault model allows one failed disk, and the plan may have had it.
+    const faults = this.#drawFaults(site, SECOND_WORK_MS).filter(({ kind }) => !["newDisk", "damage", "wrongClock"].includes(kind));
+    this.#work(site, faults, SECOND_WORK_MS);
+  }
+
+  #checkUndos(site: Site): void {
+    for (const undo of this.#undos) this.#run(site, `Restoring ${undo.as}`, (client) => checkUndo(client, site, undo, this.#undos));
   }
 
   /** Ends a site, and returns the checked site that has restored it. */
@@ -295,7 +329,7 @@ export class BucketRun {
     }
     this.#write(site);
     this.#store.heal();
-    for (const undo of this.#undos) this.#run(site, `Restoring ${undo.as}`, (client) => checkUndo(client, site, undo, this.#undos));
+    this.#checkUndos(site);
     if (this.#hasDamage) this.#damageAndRepair(site);
     if (this.#hasTiers && this.#is("hasExactClocks")) this.#awaitRetention(site);
     let content = this.#readCopied(site);

@@ -36,6 +36,11 @@ export function appliesTo(fault: Fault, nodes: number): boolean {
 
 const idsOf = (topics: readonly TopicImage[]) => new Set(topics.map(({ topicId }) => topicId));
 
+export interface SiteOptions {
+  /** The files with which the nodes start. */
+  readonly disks?: readonly ReadonlyMap<string, Uint8Array>[];
+}
+
 export class Site {
   readonly plan: Plan;
   readonly nodes: Nodes;
@@ -61,13 +66,14 @@ export class Site {
   /** Faults of an earlier round have no effect. */
   #round = 0;
 
-  constructor(shared: Shared, plan: Plan) {
+  constructor(shared: Shared, plan: Plan, { disks = [] }: SiteOptions) {
     this.#shared = shared;
     this.plan = plan;
     const world = this.#world = shared.world;
     this.#network = new Network(world, networkOptionsOf(plan.knobs));
     this.checks = new ClusterChecks(world);
     this.nodes = new Nodes(world, this.#network, plan, { hasAdminApi: false, onStarted: (node) => this.#watch(node) });
+    this.nodes.restoreDisks(disks);
     this.nodes.start();
     this.#sampleRegularly();
   }

@@ -51,6 +51,8 @@ export class SimStore {
   readonly url: string;
   /** The content by key. Tests may read and change it. */
   readonly objects = new Map<string, Uint8Array>();
+  /** The objects that processes get instead, if they start now. */
+  mounted: Map<string, Uint8Array> | null = null;
   readonly behavior: StoreBehavior = { delayMsMax: 20, pageObjects: 1_000, lateMsMax: 5_000, hangMsMax: Infinity, ...NO_FAULTS };
   /** All requests that were sent, in order. */
   readonly requests: StoreRequest[] = [];
@@ -112,7 +114,9 @@ export class SimStore {
 
   /** Returns the store as one process sees it. */
   open(machine: Sender, caller: Owner, deadlines: Deadlines): ObjectStore {
-    const { objects, url } = this;
+    const { url } = this;
+    const objects = this.mounted ?? this.objects;
+    const originals = objects === this.objects ? this.#originals : new Map<string, Uint8Array>();
     const calls = new RunningCalls(deadlines, url);
     const call = <T>(op: StoreRequest["op"], key: string, deadline: Deadline, effect: () => T): Promise<T> => {
       if (op !== "list" && !KEY.test(key)) this.#world.fail(`"${key}" is not a valid key of an object`);
@@ -125,7 +129,7 @@ export class SimStore {
     // The bytes are copied when they arrive, so that a caller which changes them too early damages the object.
     const write = (key: string, bytes: Uint8Array) => {
       objects.set(key, new Uint8Array(bytes));
-      this.#originals.delete(key);
+      originals.delete(key);
     };
     return {
       url,
@@ -154,7 +158,7 @@ export class SimStore {
         await Promise.all(
           this.#split(keys).map((part) =>
             call("delete", part[0]!, deadline, () => {
-              for (const key of part) for (const all of [objects, this.#originals]) all.delete(key);
+              for (const key of part) for (const all of [objects, originals]) all.delete(key);
               this.version++;
             })
           ),

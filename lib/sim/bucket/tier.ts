@@ -7,7 +7,8 @@ import { Draws } from "../random.ts";
 import { elections } from "../workloads/elections.ts";
 import { atLeastOne, type Knobs } from "../workloads/knobs.ts";
 import { moves } from "../workloads/moves.ts";
-import { BucketRun, LONG_UNDO_MS } from "./run.ts";
+import { LONG_UNDO_MS, MISTAKES } from "./mistakes.ts";
+import { BucketRun } from "./run.ts";
 import { appliesTo } from "./site.ts";
 
 /** Packet loss does not end with the faults. With more, the nodes lose their connections too often for a client to read everything. */
@@ -34,7 +35,8 @@ export const bucketTier: Tier = {
     ];
     const knobs: Record<string, number> = { ...base.knobs, ...drawSettings(draws) };
     if (knobs["net.lossShare"]! > LOSS_SHARE_MAX) knobs["net.lossShare"] = LOSS_SHARE_MAX;
-    const workloads = [{ ...own, knobs: { ...own.knobs, ...drawAbsences(new Draws(seed, "plan/bucket/absences")) } }, ...others];
+    const mistake = drawMistake(new Draws(seed, "plan/bucket/mistake"));
+    const workloads = [{ ...own, knobs: { ...own.knobs, mistake, ...drawAbsences(new Draws(seed, "plan/bucket/absences")) } }, ...others];
     return { tier: "bucket", seed, horizonMs, nodes, knobs: without(knobs, UNSUITABLE), workloads, faults };
   },
 
@@ -79,6 +81,8 @@ const drawAbsences = (draws: Draws): Knobs => ({
   wrongShare: draws.chance(0.4) ? draws.skewed(0.05, 0.8) : 0,
   forgetShare: draws.chance(0.7) ? draws.skewed(0.05, 0.3) : 0,
 });
+
+const drawMistake = (draws: Draws): number => draws.chance(0.4) ? 1 + draws.below(MISTAKES.length - 1) : 0;
 
 function drawWorkload(draws: Draws, isFragile: boolean, hasExactClocks: boolean): WorkloadPlan {
   const flag = (chance: number) => draws.chance(chance) ? 1 : 0;

@@ -87,7 +87,7 @@ async function makeMistake(client: Client, site: Site, admin: AdminApi, names: {
     (bucket, deadline) => bucket.restoreTopic({ topic, topicId, as, withDeletedRecords: true }, deadline),
   );
   const isCovered = [...site.ledger.records.values()].some(({ place }) => place?.key.startsWith(topicId) && place.ackedAt < claim);
-  const isInTime = world.now < deletedAt + undoMs && knob(context, "hasExactClocks") === 1;
+  const isInTime = world.now < deletedAt + undoMs;
   if (row?.ok && isInTime) undos.add({ as, topicId, claim });
   else if (row?.ok === false && row.error === "UNKNOWN_TOPIC_OR_PARTITION" && isInTime && isCovered) {
     world.fail(`undo: ${topic} cannot be restored ${Math.round(world.now - deletedAt)} ms after the deletion: ${row.message}`);

@@ -60,6 +60,7 @@ export class SimStore {
   version = 0;
   /** The former content of the damaged objects. */
   readonly #originals = new Map<string, Uint8Array>();
+  readonly #replaced = new Map<string, Uint8Array>();
   /** The operations and keys that have had a wrong reply. */
   readonly #wronged = new Set<string>();
   readonly #world: World;
@@ -98,6 +99,11 @@ export class SimStore {
   /** Returns the objects as they would be without damage. */
   undamaged(): ReadonlyMap<string, Uint8Array> {
     return new Map([...this.objects, ...this.#originals]);
+  }
+
+  /** Returns the objects that were removed by damage, and whose keys a later write has used. The cluster may rely on either version. */
+  get replaced(): ReadonlyMap<string, Uint8Array> {
+    return this.#replaced;
   }
 
   /** Brings the damaged objects back, as an operator does from their older versions. */
@@ -139,6 +145,7 @@ export class SimStore {
       create: (key, bytes, deadline) =>
         call("create", key, deadline, () => {
           if (objects.has(key)) return false;
+          if (originals.has(key)) this.#replaced.set(key, originals.get(key)!);
           write(key, bytes);
           this.version++;
           return true;

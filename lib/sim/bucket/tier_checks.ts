@@ -4,7 +4,7 @@
  * - The bucket keeps each record that it has once had, also after a merge, an unclean election or a rescue.
  * - A log start moves only as far as DeleteRecords or retention allow.
  */
-import { readCatalog } from "../../bucket/mod.ts";
+import { BucketUnusable, readCatalog } from "../../bucket/mod.ts";
 import type { Io } from "../../io/mod.ts";
 import { isTiered, type TopicImage } from "../../state/mod.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
@@ -70,14 +70,26 @@ export class TierChecks {
     const state = `${this.#store.version} ${partitions.map(({ start, localStart }) => [start, localStart])}`;
     if (state === this.#checked) return;
     this.#checked = state;
-    const objects = this.#store.undamaged();
-    const catalog = await readCatalog(this.#io, frozenStore(this.#store.url, objects));
+    const [objects, { replaced }] = [this.#store.undamaged(), this.#store];
+    const problem = await this.#problemIn(objects, partitions);
+    const isExcused = problem !== null && replaced.size > 0 &&
+      await this.#problemIn(new Map([...objects, ...replaced]), partitions) === null;
+    if (problem !== null && !isExcused) this.#world.fail(`tiering: ${problem}`);
+  }
+
+  async #problemIn(objects: Objects, partitions: readonly TieredPartition[]): Promise<string | null> {
+    const catalog = await readCatalog(this.#io, frozenStore(this.#store.url, objects)).catch((error: unknown) => {
+      if (error instanceof BucketUnusable) return error.message;
+      throw error;
+    });
+    if (typeof catalog === "string") return catalog;
     for (const one of partitions) {
       const { topic: { name, topicId }, partition, start, localStart } = one;
       const chunks = catalog.copyOf({ topicId, partition })?.chunks ?? [];
       const problem = this.#wrongStart(one, chunks) ?? this.#missingRecord(one, chunks, objects);
-      if (problem !== null) this.#world.fail(`tiering: ${name}-${partition} (from ${start}, on a disk from ${localStart}) ${problem}`);
+      if (problem !== null) return `${name}-${partition} (from ${start}, on a disk from ${localStart}) ${problem}`;
     }
+    return null;
   }
 
   #tieredPartitions(): readonly TieredPartition[] {
@@ -91,12 +103,18 @@ export class TierChecks {
     );
   }
 
-  #wrongStart({ topic: { name, configs, restore }, key, start }: TieredPartition, chunks: Copy["chunks"]): string | null {
-    const { ledger } = this.#site;
+  #wrongStart(one: TieredPartition, chunks: Copy["chunks"]): string | null {
+    const [{ topic: { name, restore }, key, start }, { ledger }] = [one, this.#site];
     const allowed = ledger.allowedStarts.get(key) ?? 0;
     // The end of tiering deletes records. `checkUndo` checks the start of an undo, and then allows it.
     if (start <= allowed || name === SWITCHED || restore !== undefined && !ledger.allowedStarts.has(key)) return null;
-    ledger.allowStart(key, start);
+    const problem = this.#wrongDeletion(one, chunks, allowed);
+    if (problem === null) ledger.allowStart(key, start);
+    return problem;
+  }
+
+  #wrongDeletion({ topic: { name, configs }, key, start }: TieredPartition, chunks: Copy["chunks"], allowed: number): string | null {
+    const { ledger } = this.#site;
     if (name === TRIMMED) {
       const kept = chunks.filter(({ endOffset }) => endOffset > start);
       const keptBytes = kept.reduce((sum, { bytes, trailerBytes = 0 }) => sum + bytes - trailerBytes, 0);

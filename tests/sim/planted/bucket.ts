@@ -27,6 +27,14 @@ export const PLANTED: readonly PlantedBug[] = [
     "if (!isReadOnly && loaded.damaged !== null) {",
     100,
   ),
+  planted(
+    "old disks write to the bucket",
+    "lineage/standing.ts",
+    'bucket.announcedId ? null : "ahead"',
+    "bucket.announcedId ? null : null",
+    100,
+  ),
+  planted("a cluster uses a foreign bucket", "lineage/standing.ts", '? "taken-over" : "foreign"', '? "taken-over" : null', 100),
   planted("a drill takes the bucket over", "restore/restorer.ts", "if (!isReadOnly) {", "if (ownerId !== null) {", 60),
   planted(
     "a writer ignores that its manifest exists",

@@ -25,6 +25,19 @@ export const PLANTED: readonly PlantedBug[] = [
     "() => Promise.resolve(null))) {\n        if (flaw !== null)",
     150,
   ),
+  planted(
+    "a takeover keeps the deletions of the other cluster",
+    "bucket/upload/writer.ts",
+    "reclaim(this.#context, draft, own);",
+    "",
+    200,
+  ),
+  planted(
+    "a fenced cluster ends the tiering of topics that the bucket lacks",
+    "bucket/tiering/tiers.ts",
+    "if (this.#ends(log) || hasNoneLeft)",
+    "if (this.#ends(log) || hasNoneLeft || copy === undefined)",
+  ),
   planted("records from the bucket are not checked", "bucket/tiering/chunk_index.ts", " || !isBlock(part.block, bytes)", "", 300),
   planted(
     "a merge drops the records that have left the disk",

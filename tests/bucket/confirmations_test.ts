@@ -1,12 +1,7 @@
 /** Changes of settings that delete records or restorable deletions: all entry points ask first, and a start deletes nothing at once. */
 import { expect, test } from "bun:test";
-import type { Services } from "../../lib/broker/mod.ts";
-import type { Catalog } from "../../lib/bucket/catalog/catalog.ts";
-import { UndoTime } from "../../lib/bucket/undo_time.ts";
-import { NodeSettings } from "../../lib/config/mod.ts";
-import { MetadataState } from "../../lib/state/mod.ts";
 import type { TestCluster } from "../support/cluster.ts";
-import { copyAll, restoreTopic, statusOf, useBuckets, write } from "./clusters.ts";
+import { copyAll, passHours, restoreTopic, statusOf, useBuckets, write } from "./clusters.ts";
 import { cli, output } from "./tiered_topic.ts";
 
 const newBucket = useBuckets();
@@ -86,13 +81,17 @@ test("starts with a lower bucket.undo.ms keep the earlier time, until an operato
   expect((await statusOf(cluster)).undoMs).toBe(1_000);
 });
 
-test("UndoTime applies a lower value when the earlier time has passed in one term", () => {
-  const now = { ms: 0, term: 1 };
-  const nodeSettings = new NodeSettings(new Map([["bucket.undo.ms", "1000"]]));
-  const controller = { image: new MetadataState(), quorum: () => now };
-  const services = { io: { clock: { mono: () => now.ms } }, controller, nodeSettings, settings: nodeSettings.values };
-  const time = new UndoTime(services as unknown as Services);
-  const catalog = { header: { number: 1 }, entries: new Map([["", { type: "cleanupDefaults", undoMs: 5_000 }]]) } as unknown as Catalog;
-  const timeAt = (ms: number, term: number) => (Object.assign(now, { ms, term }), time.follow(catalog), time.ms);
-  expect([timeAt(0, 1), timeAt(4_999, 1), timeAt(5_000, 1), timeAt(5_000, 3)]).toEqual([5_000, 5_000, 1_000, 5_000]);
+test("after a start with a lower bucket.undo.ms, deletions stay for the earlier time, and then the lower one applies", async () => {
+  await using cluster = await newBucket().start({ ...HTTP, "bucket.undo.ms": `${6 * HOUR_MS}` }, { topics: ordersWith() });
+  await write(cluster, "orders", "a");
+  await copyAll(cluster);
+  await output(cluster, "topic delete orders --yes");
+  await passHours(cluster, 1);
+  await cluster.stop(1);
+  await cluster.start(1, { "bucket.undo.ms": "1000" });
+  await copyAll(cluster);
+  await passHours(cluster, 4);
+  expect(await statusOf(cluster)).toMatchObject({ undoMs: 6 * HOUR_MS, contents: { deletions: [{ topic: "orders" }] } });
+  await passHours(cluster, 3);
+  expect(await statusOf(cluster)).toMatchObject({ undoMs: 1_000, contents: { deletions: [] } });
 });

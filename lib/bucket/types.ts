@@ -125,6 +125,8 @@ export interface Verification {
   readonly damagedCount: number;
   /** The first 100 damaged or missing objects. */
   readonly damaged: readonly { readonly key: string; readonly problem: string }[];
+  /** What a restore with `bucket.restore.skip.damaged` finds despite damaged manifests, and what it loses. Only without a cluster. */
+  readonly notes?: readonly string[];
 }
 
 export interface TopicToRestore {

@@ -111,6 +111,23 @@ test("packs without a manifest stay for the undo time, and only those of a missi
   expect(bucketOf(cluster).health.strayObjectCount).toBe(0);
 });
 
+test.each(["false", "true"])("a copy that outlasts the undo time of the original says so (skip.damaged=%s)", async (skips) => {
+  const bucket = newBucket();
+  await using old = await bucket.start({}, sweeping);
+  await writeRounds(old, "orders", "a");
+  await using admin = await adminOf(old);
+  let isFirst = true;
+  spyOn(DirectoryStore.prototype, "get").mockImplementation(async function (this: DirectoryStore, key, _, range) {
+    if (key.startsWith("packs/") && isFirst) {
+      isFirst = false;
+      await admin.deleteTopics(["orders"]);
+      await passHours(old, 30);
+    }
+    return await get.call(this, key, deadlineOf(old), range);
+  });
+  await expect(bucket.copy({ "bucket.restore.skip.damaged": skips })).rejects.toThrow('longer than "bucket.undo.ms"');
+});
+
 test("a later controller deletes the packs that have expired, without a second undo time", async () => {
   const bucket = newBucket();
   await using cluster = await bucket.start({}, { ...sweeping, tuningOf: () => ({ bucket: { deltasMax: 1 } }) });

@@ -1,6 +1,6 @@
 /** Clusters in this process that share a directory as their bucket. Rounds run only when a test asks for one. */
 import { afterEach, expect } from "bun:test";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type BucketStatus, readCatalog, type TopicToRestore } from "../../lib/bucket/mod.ts";
@@ -79,6 +79,13 @@ export async function passHours(cluster: TestCluster, hours: number): Promise<vo
 /** Lets a fenced cluster write to the bucket again. */
 export async function takeOver(cluster: TestCluster): Promise<void> {
   valueOf(await bucketOf(cluster).takeOver(deadlineOf(cluster)));
+}
+
+/** Returns a function that puts the files back. */
+export function remove(paths: readonly string[]): () => void {
+  const contents = paths.map((path) => readFileSync(path));
+  for (const path of paths) rmSync(path);
+  return () => paths.forEach((path, at) => writeFileSync(path, contents[at]!));
 }
 
 export function destroy(cluster: TestCluster): void {

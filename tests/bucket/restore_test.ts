@@ -212,7 +212,7 @@ test.each([{}, { "peer.listener": peerAddressOf(1) }])("a single node with %j co
   expect(await read(copy, "orders")).toEqual(["0:last"]);
 });
 
-test.each([["packs", ["0:a", "2:c"]], ["manifests", ["0:a"]]] as const)(
+test.each([["packs", ["0:a", "2:c"]], ["manifests", ["0:a", "1:b", "2:c"]]] as const)(
   "damaged %s stop a restore, unless they may be skipped",
   async (kind, left) => {
     const bucket = newBucket();

@@ -29,6 +29,7 @@ import {
   destroy,
   passHours,
   read,
+  remove,
   restoreTopic,
   round,
   statusOf,
@@ -114,13 +115,6 @@ async function withTwoReplicas(cluster: TestCluster) {
     await admin.electLeaders([ORDERS], { isUnclean: true });
   };
   return { first, second, replace };
-}
-
-/** Returns a function that puts the files back. */
-function remove(paths: readonly string[]): () => void {
-  const contents = paths.map((path) => readFileSync(path));
-  for (const path of paths) rmSync(path);
-  return () => paths.forEach((path, at) => writeFileSync(path, contents[at]!));
 }
 
 async function whileAway(bucket: TestBucket, work: () => Promise<void>): Promise<void> {
@@ -540,7 +534,7 @@ test.each([["a batch", 100], ["an offset", 7]])("damage to %s gives errors, unti
   expect(await read(cluster, "orders")).toEqual(numbered(values.slice(1), 1));
 });
 
-test("if the bucket loses a manifest, nothing is written until it is back", async () => {
+test("if the bucket loses a manifest and its pack, nothing is written until they are back", async () => {
   const bucket = newBucket();
   await using cluster = await start(bucket);
   for (const value of ["a", "b"]) {
@@ -548,9 +542,8 @@ test("if the bucket loses a manifest, nothing is written until it is back", asyn
     await evictAll(cluster);
   }
   await cluster.stop(1);
-  const [manifest, packs] = [bucket.files("manifests").at(-1)!, bucket.files("packs")];
-  const content = readFileSync(manifest);
-  rmSync(manifest);
+  const putBack = remove([bucket.files("manifests").at(-1)!, bucket.files("packs").at(-1)!]);
+  const packs = bucket.files("packs");
   await cluster.start(1);
   await round(cluster);
   await expect(offsetsAt(cluster, MAX_TIMESTAMP)).rejects.toThrow("The bucket lacks the offsets 1 to 1");
@@ -559,7 +552,7 @@ test("if the bucket loses a manifest, nothing is written until it is back", asyn
   expect(bucketOf(cluster).health.problem).toContain('lacks the offsets 1 to 1 of "orders-0"');
   await expect(readAt(cluster, 1)).rejects.toThrow("The bucket lacks the offsets 1 to 1");
   expect(bucket.files("packs")).toEqual(packs);
-  writeFileSync(manifest, content);
+  putBack();
   await evictAll(cluster);
   expect(await read(cluster, "orders")).toEqual(numbered(["a", "b", "c"]));
 });

@@ -40,6 +40,8 @@ export interface Chunk extends Partial<ChunkSummary> {
   readonly endOffset: number;
   /** Set if `bytes` includes batches outside these offsets. */
   readonly isCut?: true;
+  /** Set if a recovery has found no pack for these offsets. `pack` is then a damaged one that does not exist. */
+  readonly isHole?: true;
   /** The values of the log: `cleanedTo` before the batches were read, and `purgeOffset` afterward. */
   readonly cleanedTo: number;
   readonly purgeOffset: number;

@@ -5,6 +5,7 @@ import type { Catalog } from "../catalog/catalog.ts";
 import { contentsOf, sizeOf } from "../catalog/contents.ts";
 import type { Pack } from "../catalog/types.ts";
 import { BucketUnusable, problemOf, SKIP_ADVICE } from "../errors.ts";
+import { Recovery, withMissingEnd } from "../recovery/recovery.ts";
 import type { BucketContents, Verification } from "../types.ts";
 import { loadCatalog, type Loaded, numbersFrom, readManifests } from "./load.ts";
 import { manifestKey, packKey, readingAhead, Store } from "./store.ts";
@@ -23,7 +24,8 @@ export async function readContents(io: Io, objects: ObjectStore): Promise<Bucket
 
 /** @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded} */
 export async function readCatalog(io: Io, objects: ObjectStore): Promise<Catalog> {
-  const { catalog, damaged } = await loadCatalog(new Store(io, objects));
+  const store = new Store(io, objects);
+  const { catalog, damaged } = await withMissingEnd(store, await loadCatalog(store), false);
   if (damaged !== null) throw new BucketUnusable(damagedManifest(objects.url, damaged));
   return catalog;
 }
@@ -59,10 +61,15 @@ export async function verify(
   const [writtenNumber, writtenPacks] = [written?.lastNumber ?? 0, [...written?.catalog.packs.values() ?? []]];
   update({});
   try {
-    const loaded = await loadCatalog(store);
+    const listed = await loadCatalog(store);
+    const loaded = written === null ? await withMissingEnd(store, listed, false) : listed;
     const lastNumber = Math.max(loaded.lastNumber, writtenNumber);
     if (lastNumber === 0) throw new BucketUnusable(`Cannot verify "${store.url}": it has no copy of a cluster`);
     manifests = await damagedManifests(store, { ...loaded, lastNumber });
+    // The writer needs no recovery: its next snapshot has everything.
+    if (written === null && loaded.damaged !== null) {
+      update({ notes: (await new Recovery(store).recover(await withMissingEnd(store, listed, true))).notes });
+    }
     const known = manifests.length > 0 && written !== null ? writtenPacks : [...loaded.catalog.packs.values()];
     const packs = known.filter(({ unknown }) => unknown === undefined);
     update({ totalBytes: sizeOf(packs) });

@@ -5,6 +5,7 @@
 import type { Catalog, Draft } from "../catalog/catalog.ts";
 import type { Change, Completeness, ManifestHeader } from "../catalog/types.ts";
 import { StepFailed } from "../errors.ts";
+import { repeatsOf } from "../recovery/repeats.ts";
 import { latestHeader, type Loaded } from "./load.ts";
 import { checksumOf, encodeHeader, encodeManifest, HEADER_AT } from "./manifest.ts";
 import { manifestKey, type Store } from "./store.ts";
@@ -29,6 +30,7 @@ export class ManifestLog {
   #isContinuous: boolean;
   /** For the header of the next manifest. */
   #complete: Completeness | undefined;
+  #repeats: readonly Change[] = [];
 
   constructor(store: Store, { catalog, lastNumber, latest, damaged }: Loaded, author: Author) {
     this.catalog = catalog;
@@ -76,7 +78,8 @@ export class ManifestLog {
     const hasCaughtUp = this.#complete?.isCurrent && !this.catalog.header!.complete?.isCurrent;
     if (changes.length === 0 && !isForced && !hasCaughtUp) return;
     const hasPrevious = await this.checkPlace();
-    await this.#create(this.catalog.header!.snapshotNumber, () => changes);
+    await this.#create(this.catalog.header!.snapshotNumber, () => [...this.#repeats, ...changes]);
+    this.#repeats = repeatsOf(changes, this.catalog);
     if (!hasPrevious) await this.writeSnapshot();
   }
 

@@ -19,7 +19,7 @@ import { activeBrokers, type Context, FINISH_MS, isController, log, STEP_MS, val
 import { BucketUnusable, problemOf, StepFailed } from "../errors.ts";
 import { type LedLog, surveyLogs } from "../logs.ts";
 import { Loop } from "../loop.ts";
-import { withLaterManifests } from "../objects/load.ts";
+import { loadCatalog, withLaterManifests } from "../objects/load.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
 import { mayStay } from "../tiering/adoption.ts";
 import { tierChange, tierOf } from "../tiering/plan.ts";
@@ -151,7 +151,6 @@ export class Restorer {
     const loaded = isReadOnly ? listed : await withLaterManifests(store, listed);
     const { catalog } = loaded;
     if (catalog.header === null) throw new BucketUnusable(`Cannot restore "${store.url}": it has no copy of a cluster any more`);
-    if (loaded.damaged !== null) log("error", "The restore leaves out all changes from a damaged manifest on", { number: loaded.damaged });
     if (!isReadOnly) {
       const manifests = new ManifestLog(store, loaded, { ownerId, clusterId: controller.image.clusterId });
       await manifests.write(takeOver(new Draft(catalog, io.clock.wall())));
@@ -162,11 +161,22 @@ export class Restorer {
 
   async #catalogAt(manifestNumber: number): Promise<Catalog> {
     const { services: { settings }, store } = this.#context;
+    if (!this.#catalogs.has(manifestNumber)) await this.#refuseExpiredCopy();
     const catalog = this.#catalogs.get(manifestNumber) ??
       (await intactCatalog(store, settings.bucketRestoreSkipDamaged, manifestNumber)).catalog;
     this.#catalogs.clear();
     this.#catalogs.set(manifestNumber, catalog);
     return catalog;
+  }
+
+  /** The original does not know of a copy, and deletes what has expired. That is no damage to skip. @throws {BucketUnusable} */
+  async #refuseExpiredCopy(): Promise<void> {
+    const { services: { controller: { image: { bucket } } }, store } = this.#context;
+    if (!bucket?.isReadOnly || (await loadCatalog(store)).catalog.expiredBefore <= bucket.restoredManifest) return;
+    throw new BucketUnusable(
+      `Cannot finish the copy of "${store.url}": it has taken longer than "bucket.undo.ms" of the original, which has deleted objects ` +
+        "that the copy needs. Raise that setting there, and make a new copy on other, empty disks",
+    );
   }
 
   /** Returns null if the source cannot be read. That does not hold up other topics, unless the whole cluster is restored. */
@@ -224,7 +234,9 @@ export class Restorer {
       const request = { steps: fillSteps(ofLeader), restoredEnds, skipsDamaged: settings.bucketRestoreSkipDamaged, budgetMs: FILL_MS };
       return this.#context.call(leader, "fill", request, FILL_MS + FINISH_MS);
     }));
-    for (const { topicId, kind, problem } of replies.flatMap((row) => row.ok ? row.value : [])) {
+    const failures = replies.flatMap((row) => row.ok ? row.value : []);
+    if (failures.some(({ kind }) => kind !== "failed")) await this.#refuseExpiredCopy();
+    for (const { topicId, kind, problem } of failures) {
       const progress = this.#progress.get(topicId)!;
       if (kind === "skipped") this.#skipped.set(topicId, problem);
       else if (kind === "failed") progress.problem ??= problem;

@@ -3,22 +3,26 @@ import type { Uuid } from "../../protocol/mod.ts";
 import type { TopicRestore } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Change, Chunk, Pack, PartitionCopy } from "../catalog/types.ts";
+import { log } from "../context.ts";
 import { BucketUnusable } from "../errors.ts";
 import { damagedManifest } from "../objects/inspect.ts";
 import { loadCatalog, readManifests } from "../objects/load.ts";
 import { forEachChange } from "../objects/manifest.ts";
 import type { Store } from "../objects/store.ts";
+import { Recovery, withMissingEnd } from "../recovery/recovery.ts";
 
 /** The chunks are in order, but there may be gaps between them. */
 export type PartitionSource = Pick<PartitionCopy, "startOffset" | "chunks">;
 
 /** Returns the catalog after a manifest, or after the latest one. @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded} */
 export async function intactCatalog(store: Store, skipsDamaged: boolean, manifestNumber?: number) {
-  const loaded = await loadCatalog(store, manifestNumber);
-  if (loaded.damaged !== null && (!skipsDamaged || loaded.catalog.header === null)) {
-    throw new BucketUnusable(damagedManifest(store.url, loaded.damaged));
-  }
-  return loaded;
+  const listed = await loadCatalog(store, manifestNumber);
+  const loaded = manifestNumber === undefined ? await withMissingEnd(store, listed, skipsDamaged) : listed;
+  if (loaded.damaged !== null && !skipsDamaged) throw new BucketUnusable(damagedManifest(store.url, loaded.damaged));
+  const recovered = await new Recovery(store).recover(loaded);
+  for (const note of recovered.notes) log("error", "The restore uses packs without their manifests", { note });
+  // The old cluster may be about to write the manifest of the last packs. A restore must take that number to fence it.
+  return { ...recovered, lastNumber: Math.max(listed.lastNumber, loaded.lastNumber - 1) };
 }
 
 /** @param catalog the state after the manifest of `source`. @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded} */
@@ -27,7 +31,8 @@ export async function sourceOf(
   catalog: Catalog,
   { topicId, withDeletedRecords }: NonNullable<TopicRestore["source"]>,
 ): Promise<readonly PartitionSource[]> {
-  const found = withDeletedRecords ? await allRecords(store, catalog, topicId) : catalog.topics.get(topicId)?.partitions;
+  // A deletion that was noted while its own manifest was missing names a later one, which lacks the topic when that manifest is back.
+  const found = (withDeletedRecords ? undefined : catalog.topics.get(topicId)?.partitions) ?? await allRecords(store, catalog, topicId);
   if (found === undefined) throw new BucketUnusable("The bucket no longer has its records. Delete the topic");
   return found;
 }
@@ -65,6 +70,8 @@ async function allRecords(store: Store, catalog: Catalog, topicId: Uuid): Promis
     await forEachChange(store.io, manifest, visit);
     visited = number;
   }
+  // The catalog was recovered.
+  if (visited !== header!.number) { for (const change of catalog.contents()) visit(change); }
   if (partitionCount === 0) return undefined;
   return Array.from({ length: partitionCount }, (_, partition) => {
     const all = [...partitions.get(partition) ?? []];

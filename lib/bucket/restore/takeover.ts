@@ -1,8 +1,7 @@
 /** Prepares the catalog for a restored cluster, so that it can continue the copy of the old one. Does no I/O. */
 import { OFFSETS_TOPIC } from "../../protocol/mod.ts";
 import type { Catalog, Draft } from "../catalog/catalog.ts";
-import type { RestoredEnds } from "../catalog/types.ts";
-import { sourceEnd } from "./plan.ts";
+import { endOf, type RestoredEnds } from "../catalog/types.ts";
 
 /** Returns the changes with which a restored cluster continues the copy. */
 export function takeOver(draft: Draft): Draft {
@@ -25,7 +24,7 @@ export function takeOver(draft: Draft): Draft {
 function endsOf({ header, topics: all }: Catalog): RestoredEnds {
   const topics = Array.from(
     all.values(),
-    ({ metadata: { name, topicId }, partitions }) => ({ name, topicId, ends: partitions.map(sourceEnd) }),
+    ({ metadata: { name, topicId }, partitions }) => ({ name, topicId, ends: partitions.map(endOf) }),
   );
   return { type: "restoredEnds", manifestNumber: header!.number + 1, topics };
 }

@@ -192,10 +192,11 @@ function differsInCompaction(chunk: Chunk, log: LogState): boolean {
   return chunk.baseOffset < log.purgeOffset && chunk.cleanedTo < log.purgeOffset || purgedIn(chunk) > log.cleanedTo;
 }
 
-/** Returns false if a deleted key could return, because a chunk has a record whose tombstone is missing in a later one. */
-function keepsDeletions(chunks: readonly Chunk[]): boolean {
+/** Counts the chunks before the first with which a deleted key could return, because it may lack the tombstone of an earlier record. */
+export function safeChunkCount(chunks: readonly Chunk[]): number {
   let cleanedTo = Infinity;
-  return chunks.every((chunk) => purgedIn(chunk) <= (cleanedTo = Math.min(cleanedTo, chunk.cleanedTo)));
+  const unsafe = chunks.findIndex((chunk) => purgedIn(chunk) > (cleanedTo = Math.min(cleanedTo, chunk.cleanedTo)));
+  return unsafe < 0 ? chunks.length : unsafe;
 }
 
 /**
@@ -229,7 +230,7 @@ function acceptedCount(copy: PartitionCopy, uploaded: readonly Chunk[], neededEn
   for (const [at, chunk] of uploaded.entries()) {
     invariant(fits(trial, chunk), "a leader uploads the ranges that it was asked for");
     overwrite(trial.chunks, chunk.baseOffset, chunk.endOffset, chunk);
-    if (keepsDeletions(trial.chunks) && (onlyAppends || neededEnd <= endOf(trial))) count = at + 1;
+    if (safeChunkCount(trial.chunks) === trial.chunks.length && (onlyAppends || neededEnd <= endOf(trial))) count = at + 1;
   }
   return count;
 }

@@ -209,7 +209,7 @@ export class Round {
     return found;
   }
 
-  /** New manifests would take the place of missing ones, and the next sweep would delete their packs. @throws {StepFailed} */
+  /** A new snapshot would hide the missing objects, also after an operator has put them back. @throws {StepFailed} */
   #checkHistory(logs: Logs): void {
     const { mayLackChunks, givenUp, lacking } = this.#options;
     let problem: string | null = null;
@@ -217,14 +217,17 @@ export class Round {
     for (const { topicId, name, tiers = [], restore } of image.topics.values()) {
       for (const [partition, tier] of givenUp.has(topicId) || restore?.source ? [] : tiers) {
         const [log, copy] = [logs.byKey.get(keyOf({ topicId, partition })), this.#draft.catalog.copyOf({ topicId, partition })];
-        const end = Math.max(copy === undefined ? 0 : endOf(copy), tier.startOffset);
+        const hole = mayLackChunks ? copy?.chunks.find(({ isHole, endOffset }) => isHole && endOffset > tier.startOffset) : undefined;
+        const end = Math.max(hole?.baseOffset ?? (copy === undefined ? 0 : endOf(copy)), tier.startOffset);
         const hasGap = log !== undefined && log.localStartOffset > end;
         // An unclean leader does not know which records the other replicas have evicted.
         const mayHaveGap = mayLackChunks && (log === undefined || isUnchecked(image, log));
         if (!isTiered(tier) || !hasGap && !mayHaveGap) continue;
         lacking.add(topicId);
         problem ??= hasGap
-          ? `lacks the offsets ${end} to ${log.localStartOffset - 1} of "${name}-${partition}", which have left the disks`
+          ? `lacks the offsets ${end} to ${
+            Math.min(log.localStartOffset, hole?.endOffset ?? Infinity) - 1
+          } of "${name}-${partition}", which have left the disks`
           : `may lack old records of "${name}-${partition}", which has no working leader`;
       }
     }

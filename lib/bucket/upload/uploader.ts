@@ -6,20 +6,21 @@ import { nextTurn } from "../../io/mod.ts";
 import {
   baseOffsetOf,
   crc32c,
-  hasDeleteHorizon,
   isReplaced,
   lastOffsetOf,
   offsetOfAnchor,
   readBatchHeader,
+  type Uuid,
   wholeBatchAt,
 } from "../../protocol/mod.ts";
 import type { Partition, PartitionRead } from "../../replication/types.ts";
 import type { AbortedRange } from "../../storage/types.ts";
+import { metadataOf } from "../catalog/metadata.ts";
 import type { Anchor, Chunk, Pack } from "../catalog/types.ts";
 import { type Context, log, PACKS_IN_MEMORY } from "../context.ts";
 import { problemOf, RecordsLost, StepFailed } from "../errors.ts";
 import type { OffsetRange, RequestOf, Uploaded, UploadJob, UploadResult } from "../messages.ts";
-import { encodeTrailer } from "../objects/chunk.ts";
+import { anchorAt, encodeTrailer } from "../objects/chunk.ts";
 import { packName } from "../objects/store.ts";
 
 const READ_BYTES = 1024 * 1024;
@@ -39,6 +40,8 @@ interface Task {
 class OpenPack {
   length = 0;
   readonly chunks: { readonly task: Task; readonly chunk: Chunk; readonly anchor: Anchor | null }[] = [];
+  /** The topics whose metadata is in a trailer. */
+  readonly described = new Set<Uuid>();
 
   constructor(readonly name: string, readonly fullBytes: number, public buffer: Uint8Array) {}
 
@@ -197,20 +200,21 @@ async function addChunk(context: Context, task: Task, pack: OpenPack): Promise<v
     });
   }
   const anchor = lastBatchAt < 0 ? null : anchorAt(pack.buffer, lastBatchAt);
-  const content = { topicId: job.topicId, partition: job.partition, aborted: [...aborted.values()] };
-  const { services: { io }, limits: { blockBytes } } = context;
+  const { services: { io, controller: { image } }, limits: { blockBytes } } = context;
+  const range = { baseOffset, endOffset: offset, cleanedTo, purgeOffset: partition.purgeOffset };
+  const topic = pack.described.has(job.topicId) ? null : image.topicById(job.topicId);
+  const origin = {
+    ...range,
+    startOffset: logStartOffset,
+    ...image.bucket && { ownerId: image.bucket.ownerId },
+    ...topic && { topic: metadataOf(topic) },
+  };
+  const content = { topicId: job.topicId, partition: job.partition, aborted: [...aborted.values()], origin };
   const { trailer, summary } = encodeTrailer(pack.buffer.subarray(position, pack.length), content, blockBytes, io.clock.wall());
   pack.add(trailer);
-  const [crc, { purgeOffset }] = [crc32c(pack.buffer, position, pack.length), partition];
-  const chunk = { pack: pack.name, position, bytes: pack.length - position, crc, baseOffset, endOffset: offset, cleanedTo, purgeOffset };
+  pack.described.add(job.topicId);
+  const chunk = { pack: pack.name, position, bytes: pack.length - position, crc: crc32c(pack.buffer, position, pack.length), ...range };
   pack.chunks.push({ task, chunk: { ...chunk, ...summary }, anchor });
   result.compactingTo = partition.compactingTo;
   if (offset < end) ranges.unshift({ from: offset, end });
-}
-
-function anchorAt(bytes: Uint8Array, at: number): Anchor {
-  const header = readBatchHeader(bytes, at);
-  const { baseOffset, lastOffsetDelta, producerId, recordCount, crc, partitionLeaderEpoch } = header;
-  const isCompacted = recordCount <= lastOffsetDelta || hasDeleteHorizon(header);
-  return { baseOffset, lastOffsetDelta, producerId, recordCount, crc, partitionLeaderEpoch, ...isCompacted && { isCompacted } };
 }

@@ -16,7 +16,7 @@ import type { Damage } from "../objects/inspect.ts";
 import { loadCatalog, type Loaded, reloadCatalog, withLaterManifests } from "../objects/load.ts";
 import { type Author, ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
-import { takeOver } from "../restore/takeover.ts";
+import { Recovery } from "../recovery/recovery.ts";
 import type { PartitionSource } from "../restore/source.ts";
 import { Tiers } from "../tiering/tiers.ts";
 import { adopt } from "../tiering/adoption.ts";
@@ -84,6 +84,7 @@ export class Writer {
   /** The topics whose loss an operator has confirmed, each with the manifest before that loss. */
   readonly #confirmed = new Map<Uuid, number>();
   readonly #tiers: Tiers;
+  readonly #recovery: Recovery;
   #loaded: Loaded | null = null;
   /** Whether `#loaded` has exactly the changes of its manifests, so that later ones can be added. */
   #isLoadedExact = false;
@@ -100,6 +101,7 @@ export class Writer {
     this.#onReport = onReport;
     this.#id = randomId(context);
     this.#tiers = new Tiers(context, (pack) => this.repair({ packs: [pack], hasManifests: false }));
+    this.#recovery = new Recovery(context.store);
     this.loop = new Loop(context.services.io, () => this.#step());
   }
 
@@ -241,12 +243,8 @@ export class Writer {
     const bucket = await this.#useBucket();
     this.#isLoadedExact = false;
     const loaded = this.#loaded = await withKnownManifests(store, found, bucket);
-    if (loaded.damaged !== null) {
-      log("warn", "A manifest is damaged or missing. All later changes are uploaded again", { url: store.url, number: loaded.damaged });
-    }
-    // The catalog ends before the damaged manifest. If that is older than the restore, the changes of the restore are missing too.
-    const lacksTakeover = (loaded.damaged ?? Infinity) <= bucket.restoredManifest && loaded.catalog.header !== null;
-    if (lacksTakeover) takeOver(new Draft(loaded.catalog, io.clock.wall()));
+    const { notes } = await this.#recovery.recover(loaded, bucket.ownerId);
+    for (const note of notes) log("warn", "The controller uses packs without their manifests, and uploads the rest again", { note });
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
     const manifests = this.#manifestLog(loaded, term, (number, previous) => announcements.announce(number, previous));
     return {
@@ -265,9 +263,17 @@ export class Writer {
   async #load(): Promise<Loaded> {
     const known = this.#isLoadedExact ? this.#loaded : null;
     this.#isLoadedExact = false;
-    const loaded = this.#loaded = await reloadCatalog(this.#context.store, known);
+    const loaded = await reloadCatalog(this.#context.store, known);
+    this.#loaded = this.#context.services.controller.image.bucket?.isReadOnly ? await this.#recoveredForCopy(loaded) : loaded;
     this.#isLoadedExact = true;
-    return loaded;
+    return this.#loaded;
+  }
+
+  /** A copy may have restored the packs of missing manifests, also of the latest ones. */
+  async #recoveredForCopy(loaded: Loaded): Promise<Loaded> {
+    const { services: { controller: { image: { bucket } } }, store } = this.#context;
+    const lacksEnd = loaded.lastNumber > 0 && loaded.lastNumber < bucket!.restoredManifest;
+    return await this.#recovery.recover(lacksEnd ? await loadCatalog(store, bucket!.restoredManifest) : loaded);
   }
 
   #manifestLog(loaded: Loaded, term: number, announce: NonNullable<Author["announce"]>): ManifestLog {

@@ -3,11 +3,15 @@ import type { Responses } from "../../admin/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CheckFailed, CommandFailed } from "../framework/exit.ts";
+import { visible } from "../framework/output.ts";
 import { counted, sizeText } from "../framework/values.ts";
 import { type HttpApi, openApi } from "../http/api.ts";
 import { ByteProgress, follow, readDirectly, SOURCE_FLAGS } from "./source.ts";
 
 type Verification = Responses.BucketVerification;
+type Found = Verification & { readonly notes?: readonly string[] };
+
+const RECOVERY = 'With "bucket.restore.skip.damaged=true", a restore reads the packs without their manifests:';
 
 export const verify = command({
   name: "verify",
@@ -26,7 +30,7 @@ The exit code is 0 only if all objects were read and are intact.`,
   ],
   async run(context, { flags }) {
     const { io, out } = context;
-    let result: Verification;
+    let result: Found;
     {
       using progress = new ByteProgress(context, "Verifying");
       const show = ({ checkedBytes, totalBytes }: Verification) => progress.show(checkedBytes, totalBytes);
@@ -34,7 +38,7 @@ The exit code is 0 only if all objects were read and are intact.`,
         ? await verifyInCluster(context, await openApi(context, flags), show)
         : await readDirectly(context, flags, ({ verifyBucket }, store) => verifyBucket(io, store, show));
     }
-    const { failure, checkedBytes, damagedCount, damaged } = result;
+    const { failure, checkedBytes, damagedCount, damaged, notes = [] } = result;
     const advice = flags.bucket === null
       ? "The cluster uploads the records again if it still has them. Then run this command again"
       : "If the cluster runs, repeat this command without --bucket, so that it uploads the records again";
@@ -44,8 +48,9 @@ The exit code is 0 only if all objects were read and are intact.`,
       ? "all objects are intact"
       : "the rest is unknown";
     const table = out.table([{ title: "OBJECT" }, { title: "PROBLEM" }], damaged.map(({ key, problem }) => [key, problem]));
+    const recovery = notes.length === 0 ? "" : `${RECOVERY}\n${notes.map((note) => `- ${visible(note)}\n`).join("")}\n`;
     const hasResult = failure === null || checkedBytes + damagedCount > 0;
-    await out.result(result, () => hasResult ? `${table && `${table}\n`}Checked ${sizeText(checkedBytes)}: ${verdict}\n` : "");
+    await out.result(result, () => hasResult ? `${table && `${table}\n`}${recovery}Checked ${sizeText(checkedBytes)}: ${verdict}\n` : "");
     if (result.state !== "done") throw new CommandFailed(`Cannot verify the whole bucket: ${failure}`);
     if (damagedCount > 0) throw new CheckFailed();
   },

@@ -118,9 +118,15 @@ export class Ledger {
     return null;
   }
 
-  /** Like `problemOf`, for a restore that has left out damaged objects. */
-  problemOfSalvage({ partitions }: Content): string | null {
-    return partitions.map((one) => this.strayRecord(one)).find((problem) => problem !== null) ?? null;
+  /** Like `problemOf`, for a restore from damaged objects. @param claim null if packs are damaged. Otherwise only metadata may be lost. */
+  problemOfSalvage({ partitions }: Content, claim: number | null): string | null {
+    for (const one of partitions) {
+      const mayBeLeftOut = claim === null || one.topic === FRAGILE ||
+        this.valuesSince(settingOf(one.topicId, "bucket.enable"), 0).includes("false");
+      const problem = this.strayRecord(one) ?? (mayBeLeftOut ? null : this.missingRecord(one, keyOf(one), claim));
+      if (problem !== null) return `${one.topic}-${one.partition} (${one.start} to ${one.end}) ${problem}`;
+    }
+    return null;
   }
 
   #problemOfFact({ facts, partitions }: Content, subject: string, claim: number): string | null {

@@ -224,10 +224,12 @@ export class BucketRun {
 
   /** Ends a site, and returns the checked site that has restored it. */
   #replace(old: Site, isQuiet: boolean, keepsOld: boolean, nodes: number): Site {
-    const source = isQuiet ? this.#calmDown(old) : null;
+    let source = isQuiet ? this.#calmDown(old) : null;
     this.#tierChecks?.stop();
     if (!keepsOld) old.destroy();
     if (this.#is("hasDrill") && (isQuiet || !keepsOld)) {
+      // The copy must be complete within the undo time of an original that still runs.
+      if (keepsOld) source = this.#setUndoTime(old, String(LONG_UNDO_MS));
       const requestCount = this.#store.requests.length;
       const drill = this.#restore(old, source, this.#newSite("restore-copy", 1 + this.#draws.below(3)));
       this.#write(drill);
@@ -237,6 +239,7 @@ export class BucketRun {
       );
       if (change !== undefined) throw new Violation(`restore-copy: the cluster has sent ${change.op} ${change.key}`);
       drill.destroy();
+      if (keepsOld) source = this.#setUndoTime(old, null);
     }
     const site = this.#restore(old, source, this.#newSite("restore", nodes));
     if (keepsOld) {
@@ -247,6 +250,16 @@ export class BucketRun {
       this.#shared.count("fenced");
     }
     return site;
+  }
+
+  /** Returns the content of a quiet site afterward. @param value null for that of its start. */
+  #setUndoTime(site: Site, value: string | null): Content {
+    const operations = [{ name: "bucket.undo.ms", operation: value === null ? "delete" : "set", value } as const];
+    this.#call(site, "alterConfigs", async (bucket, deadline) => {
+      const { controller } = site.nodes.running.find((node) => node.bucket === bucket)!.services;
+      return (await controller.changeConfigs([{ type: "broker", name: "", operations, replaceAll: false }], false, deadline))[0]!;
+    });
+    return this.#readCopied(site);
   }
 
   /** Destroys all nodes but one, which has been down for a while. The rescued cluster must have all tiered records. */
@@ -272,11 +285,13 @@ export class BucketRun {
     this.#shared.count("rescued");
   }
 
-  /** Destroys a site and some packs, and returns the site that has restored the rest. */
+  /** Destroys a site and some packs or manifests, and returns the site that has restored the rest. */
   #salvage(old: Site): Site {
     this.#tierChecks?.stop();
     old.destroy();
-    for (let count = 0; count < 3; count++) this.#damage(["packs/"]);
+    const kind = this.#is("lostManifests") ? "manifests/" : "packs/";
+    const isLast = () => this.#store.objects.keys().filter((key) => /^(?:manifests|packs)\//.test(key)).toArray().length === 1;
+    for (let count = this.#knob("lostManifests") || 3; count > 0 && !isLast(); count--) this.#damage([kind]);
     this.#shared.count("salvaged");
     return this.#restore(old, null, this.#newSite("salvage", this.#knob("restoredNodes")));
   }
@@ -304,7 +319,7 @@ export class BucketRun {
     if (isSalvage && this.#hasTiers) this.#background(this.#client(site, "operator", (client) => confirmLosses(client, site)));
     const content = this.#read(site);
     const problem = isSalvage
-      ? old.ledger.problemOfSalvage(content)
+      ? old.ledger.problemOfSalvage(content, this.#is("lostManifests") ? old.claim : null)
       : old.ledger.problemOf(content, old.claim) ?? (source && differenceOf(source, content));
     if (problem !== null) throw new Violation(`restore: ${problem}`);
     this.#await("Comparing all replicas", site.checks.compareReplicas(site.nodes.running, [], "read_uncommitted"));

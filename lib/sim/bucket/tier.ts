@@ -80,6 +80,7 @@ function drawSettings(draws: Draws): Knobs {
 const drawAbsences = (draws: Draws): Knobs => ({
   wrongShare: draws.chance(0.4) ? draws.skewed(0.05, 0.8) : 0,
   forgetShare: draws.chance(0.7) ? draws.skewed(0.05, 0.3) : 0,
+  ...draws.chance(0.1) && { salvages: 1, damages: 0, lostManifests: 1 + draws.below(3) },
 });
 
 const drawMistake = (draws: Draws): number => draws.chance(0.4) ? 1 + draws.below(MISTAKES.length - 1) : 0;

@@ -52,6 +52,13 @@ export const PLANTED: readonly PlantedBug[] = [
     60,
   ),
   planted(
+    "a recovery ignores the packs",
+    "recovery/recovery.ts",
+    "found !== null && isOwn(found) ?",
+    "found !== null && !isOwn(found) ?",
+    300,
+  ),
+  planted(
     "the sweep leaves orphans",
     "upload/sweep.ts",
     "manifestOfPack(name) !== lastNumber + 1",
@@ -76,8 +83,8 @@ export const PLANTED: readonly PlantedBug[] = [
     ...planted(
       "the copy ignores tombstones that were purged before their upload",
       "upload/uploader.ts",
-      "cleanedTo, purgeOffset };",
-      "cleanedTo, purgeOffset: 0 };",
+      "purgeOffset: partition.purgeOffset };",
+      "purgeOffset: 0 };",
       800,
     ),
     also: [{ file: "lib/bucket/upload/survey.ts", line: "purgeOffset: partition.purgeOffset", wrong: "purgeOffset: 0" }],

@@ -47,10 +47,9 @@ export async function checkBucket(attempt: StartAttempt, bucket: NodeBucket | nu
   const tiered = bucket === null && restored !== null ? controller.image.topics.values().find(hasTieredPartitions) : undefined;
   if (tiered !== undefined) {
     throw new SettingsRefused(
-      `Cannot start: old records of "${tiered.name}" are only in the bucket. Start with "--bucket ${
-        restored!.url
-      } --restore-copy", which ` +
-        "only reads it. Leave out --restore-copy if these are the original disks of the cluster, and no clone or snapshot",
+      `Cannot start: old records of "${tiered.name}" are only in the bucket. ` +
+        `Start with "--bucket ${restored!.url} --restore-copy", which only reads it. ` +
+        "Leave out --restore-copy if these are the original disks of the cluster, and no clone or snapshot",
     );
   }
   if (restored?.isRestoring !== true) return;

@@ -407,9 +407,9 @@ export interface Storage {
   readonly stats: StorageStats;
   readonly damage: DamageReport;
   readonly backpressure: Backpressure;
-  /** All logs: those recovered at startup and those created since. */
   /** The partition directories that belong to no log, as `TOPIC/PARTITION`. They stay. */
   readonly unknownDirectories: readonly string[];
+  /** All logs: those recovered at startup and those created since. */
   logs(): Iterable<PartitionLog>;
   log(topicId: Uuid, partition: number): PartitionLog | null;
   /** Whether any log has gone offline since the start. While this is false, callers need not check each log. */

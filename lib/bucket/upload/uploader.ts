@@ -93,8 +93,9 @@ export async function upload(context: Context, { manifestNumber, jobs, budgetMs 
     for (const { task, chunk, anchor } of pack.chunks) task.result.chunks.push({ chunk, anchor });
     buffers.push(pack.buffer);
   };
-  let next = 0;
-  const hasWork = () => next < queue.length && !context.isClosed && (next === 0 || io.clock.mono() < endsAt);
+  let [next, hasChunk] = [0, false];
+  // The first jobs may only compare their logs. Without a chunk, the next request would begin with the same ones.
+  const hasWork = () => next < queue.length && !context.isClosed && (!hasChunk || io.clock.mono() < endsAt);
   while (hasWork() && problem === null) {
     const name = packName(manifestNumber, io.random("bucket").bytes(NAME_BYTES).toHex());
     const buffer = buffers.pop() ?? new Uint8Array(packBytes + Math.min(packBytes, 2 * READ_BYTES));
@@ -102,6 +103,7 @@ export async function upload(context: Context, { manifestNumber, jobs, budgetMs 
     while (hasWork() && pack.accepts(queue[next]!.job)) {
       const task = queue[next++]!;
       await addChunks(context, task, pack);
+      hasChunk ||= pack.length > 0;
       if (task.ranges.length > 0) queue.push(task);
       if (next % CHUNKS_PER_TURN === 0) await nextTurn(io);
     }

@@ -28,6 +28,8 @@ const MIB = 1024 * 1024;
 const LIMITS = { packBytes: 16 * MIB, blockBytes: MIB, mergeCount: 32, deltasMax: 256, sweepMs: 600_000, sweptPacksMax: 30_000 };
 /** The shortest time between two rounds that a node asks for. */
 const HURRY_MS = 250;
+/** How long an operator waits for a look at the bucket. */
+const REFRESH_MS = 1_000;
 const MESSAGE = { name: "PeerBucket", apiKey: 10_200, request: { url: string, name: string, json: bytes }, result: { json: bytes } };
 const NO_REPORT = "The controller does not report on the bucket. Check that all nodes have the same --bucket, and that a majority runs";
 
@@ -86,7 +88,7 @@ export class NodeBucket implements Bucket, Context {
       look: ({ number }) => look(this, number),
       age: () => Promise.resolve(this.#completeAt === null ? null : services.io.clock.mono() - this.#completeAt),
       report: (report) => this.#receiveRemote(report),
-      status: () => Promise.resolve(operator.status()),
+      status: () => this.refresh().then(() => operator.status()),
       verify: () => Promise.resolve(operator.verify()),
       restoreTopic: (topic) => operator.restoreTopic(topic).then(() => null),
       confirm: ({ topic }) => operator.confirm(topic).then(() => null),
@@ -137,6 +139,11 @@ export class NodeBucket implements Bucket, Context {
     };
   }
 
+  refresh(): Promise<void> {
+    const { deadlines } = this.services.io;
+    // The answer is then that of the latest round, and the next caller gets the new one.
+    return deadlines.guard(deadlines.in("bucket.refresh", REFRESH_MS), "the bucket", this.#writer.refresh()).catch(() => {});
+  }
   status(deadline: Deadline) {
     return this.#atController("status", null, deadline);
   }

@@ -151,6 +151,8 @@ export interface Bucket {
     readonly downloadedBytes: number;
   };
   readonly remoteLogs: { readonly cachedBytes: number };
+  /** On the controller, checks that the bucket still belongs to this cluster, and updates `health`. Takes at most a second. */
+  refresh(): Promise<void>;
   status(deadline: Deadline): Promise<Row<BucketStatus>>;
   /** Starts a verification, unless one is running. `status` shows its progress. Damaged objects are uploaded again. */
   verify(deadline: Deadline): Promise<Row<Verification>>;

@@ -238,6 +238,16 @@ test("one confirmed command takes the bucket back from a restore, whatever that 
   expect(await read(cluster, "orders")).toEqual(expected);
 });
 
+test("doctor notices that an idle cluster has lost its bucket", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  await using _intruder = await bucket.restore();
+  expect(await afterRounds(cluster)).toMatchObject({ state: "copying" });
+  await cli(cluster, "doctor");
+  await round(cluster);
+  expect((await cli(cluster, "doctor")).out).toContain("Another cluster has taken over the bucket");
+});
+
 test("a cluster takes the bucket back after its own manifests have expired", async () => {
   const bucket = newBucket();
   await using cluster = await startTiered(bucket, ["a"]);

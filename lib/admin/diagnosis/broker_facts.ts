@@ -67,8 +67,8 @@ export class BrokerFactsReader {
   }
 
   async read(): Promise<BrokerFacts> {
-    const disk = await this.#disk.look();
     const { services, server, readiness, bucket } = this.#parts;
+    const [disk] = await Promise.all([this.#disk.look(), bucket?.refresh()]);
     const { controller, storage, groups, transactions, io } = services;
     return {
       unready: readiness.reasons(),

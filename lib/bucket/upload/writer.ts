@@ -14,6 +14,7 @@ import { Loop } from "../loop.ts";
 import type { Report } from "../messages.ts";
 import type { Damage } from "../objects/inspect.ts";
 import { loadCatalog, type Loaded, reloadCatalog, withLaterManifests } from "../objects/load.ts";
+import { decodeManifest } from "../objects/manifest.ts";
 import { type Author, ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
 import { Recovery } from "../recovery/recovery.ts";
@@ -56,6 +57,10 @@ interface Session {
   readonly term: number;
   readonly memory: RoundMemory;
   readonly readBack: ReadBack;
+  /** Whether the next round must read the bucket again. */
+  isStale: boolean;
+  /** Monotonic time. */
+  refreshesAt: number;
   /** Monotonic time. */
   sweepsAt: number;
   /** The name of the last pack that an unfinished sweep has seen, or null. */
@@ -124,6 +129,23 @@ export class Writer {
     this.#givenUp.set(topicId, GIVE_UP_ROUNDS);
   }
 
+  /** An idle cluster makes no requests, so it would notice a takeover or a wrong mount only at its next sweep. Never rejects. */
+  async refresh(): Promise<void> {
+    const [session, { services: { io }, store }] = [this.#session, this.#context];
+    if (session === null || io.clock.mono() < session.refreshesAt) return;
+    session.refreshesAt = io.clock.mono() + this.#intervalMs;
+    try {
+      const { manifests, manifests: { lastNumber } } = session;
+      await manifests.checkPlace();
+      const next = decodeManifest(lastNumber + 1, await store.getManifest(lastNumber + 1));
+      if (next === null || next.header.writer?.id === this.#id) return;
+    } catch (error) {
+      log("debug", "Reading the bucket again", { cause: problemOf(io, error) });
+    }
+    session.isStale = true;
+    await this.loop.wake();
+  }
+
   get isTakingOver(): boolean {
     return this.#takeoverRounds > 0;
   }
@@ -171,7 +193,7 @@ export class Writer {
     const mayWrite = isController(this.#context) && !bucket?.isRestoring && !(bucket?.isReadOnly && bucket.url === store.url);
     // An idle cluster may not have noticed yet that it is fenced.
     const takesOver = this.isTakingOver;
-    if (!mayWrite || takesOver || this.#session?.term !== controller.quorum().term) this.#session = null;
+    if (!mayWrite || takesOver || this.#session?.isStale || this.#session?.term !== controller.quorum().term) this.#session = null;
     if (!isController(this.#context)) [this.#loaded, this.#fenceReason, this.#takeoverRounds] = [null, null, 0];
     if (!mayWrite) return isController(this.#context) && !bucket?.isRestoring ? await this.#followOriginal() : Infinity;
     const startedAt = io.clock.mono();
@@ -253,6 +275,8 @@ export class Writer {
       term,
       memory: new RoundMemory(),
       readBack: new ReadBack(this.#context, loaded.lastNumber, (damage) => this.repair(damage)),
+      isStale: false,
+      refreshesAt: -Infinity,
       sweepsAt: io.clock.mono(),
       sweptTo: null,
       sweepProblem: null,

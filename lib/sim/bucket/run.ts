@@ -312,7 +312,9 @@ export class BucketRun {
       this.#store.heal();
       site.heal();
     }
+    this.#store.behavior.wrongShare = this.#knob("wrongShare");
     this.#until("The restore", () => site.nodes.haveJoined && site.nodes.areServing);
+    this.#store.heal();
     // Retention gets its chance.
     this.#pass(site.plan.knobs["log.retention.check.interval.ms"] ?? 0);
     const isSalvage = BUCKET_MODES[site.plan.knobs[BUCKET_MODE]!] === "salvage";

@@ -25,7 +25,7 @@ import { type Content, differenceOf, readContent } from "./content.ts";
 import { readAllHistory, readHistory } from "./historian.ts";
 import { leftoverOf, orphansOf, unprotectedLossOf } from "./leftovers.ts";
 import { LONG_UNDO_MS, makeAndCorrect, MISTAKES, type Steps } from "./mistakes.ts";
-import { appliesTo, type Shared, Site, type SiteOptions } from "./site.ts";
+import { appliesTo, isForgetful, type Shared, Site, type SiteOptions } from "./site.ts";
 import { isChange, SimStore } from "./store.ts";
 import { TierChecks } from "./tier_checks.ts";
 import { switchTiering } from "./tiered_topics.ts";
@@ -135,7 +135,7 @@ export class BucketRun {
 
   #drawFaults({ plan: { nodes } }: Site, horizonMs: number): readonly Fault[] {
     return drawClusterFaults(this.#draws, { horizonMs, nodes, clients: [nodeName(1)] })
-      .filter((fault) => appliesTo(fault, nodes) && fault.kind !== "wallJump");
+      .filter((fault) => appliesTo(fault, nodes) && !isForgetful(fault) && fault.kind !== "wallJump");
   }
 
   /** Lets the clients of a site work for a while, with faults. Both continue afterwards. */

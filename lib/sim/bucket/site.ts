@@ -11,7 +11,7 @@ import { ClusterChecks } from "../cluster/checks.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import { Machine } from "../machine.ts";
 import { Network } from "../net/network.ts";
-import { type DiskFault, type Fault, FORGETFUL_DISKS, type Plan, type ProcessFault, type WorkloadPlan } from "../plan.ts";
+import { type DiskFault, type Fault, FORGETFUL_DISKS, isReplacement, type Plan, type ProcessFault, type WorkloadPlan } from "../plan.ts";
 import type { WorkloadContext } from "../workloads/types.ts";
 import type { World } from "../world.ts";
 import { factsOf, factsOfTopic, keyOf } from "./content.ts";
@@ -22,12 +22,12 @@ const SAMPLE_MS = 50;
 
 export type Shared = Pick<WorkloadContext, "world" | "count" | "nextRecordId">;
 
-/**
- * Faults of the cluster tier that do not happen here. A drifting clock makes the age of the copy wrong. The others concern clients, or the
- * start of a node.
- */
-const LEFT_OUT: ReadonlySet<Fault["kind"]> = new Set(["drift", "clientPause", ...FORGETFUL_DISKS]);
-const NEED_OTHERS: ReadonlySet<Fault["kind"]> = new Set(["newDisk", "damage", "wrongClock"]);
+/** Faults of the cluster tier that do not happen here. A drifting clock makes the age of the copy wrong. The other one concerns clients. */
+const LEFT_OUT: ReadonlySet<Fault["kind"]> = new Set(["drift", "clientPause"]);
+export const DISK_LOSSES = ["newDisk", "damage", ...FORGETFUL_DISKS] as const;
+const NEED_OTHERS: ReadonlySet<Fault["kind"]> = new Set([...DISK_LOSSES, "wrongClock"]);
+
+export const isForgetful = (fault: Fault): boolean => isReplacement(fault) && fault.kind !== "newDisk";
 
 export function appliesTo(fault: Fault, nodes: number): boolean {
   if (LEFT_OUT.has(fault.kind)) return false;
@@ -161,9 +161,9 @@ export class Site {
   #apply(fault: Fault, isOver: () => boolean): void {
     if (isOfNetwork(fault)) this.#network.apply(fault);
     else if (fault.kind === "damage") this.nodes.damage(fault);
-    else if (fault.kind === "newDisk") {
+    else if (isReplacement(fault)) {
       this.claimAtLoss ??= this.claim;
-      this.nodes.replaceDisk(fault, [], Infinity);
+      this.nodes.replaceDisk(fault, [], isForgetful(fault) ? this.plan.horizonMs : Infinity);
     } else this.nodes.apply(fault as ProcessFault | DiskFault, isOver);
   }
 

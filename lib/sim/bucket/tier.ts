@@ -9,7 +9,7 @@ import { atLeastOne, type Knobs } from "../workloads/knobs.ts";
 import { moves } from "../workloads/moves.ts";
 import { LONG_UNDO_MS, MISTAKES } from "./mistakes.ts";
 import { BucketRun } from "./run.ts";
-import { appliesTo } from "./site.ts";
+import { appliesTo, DISK_LOSSES, isForgetful } from "./site.ts";
 
 /** Packet loss does not end with the faults. With more, the nodes lose their connections too often for a client to read everything. */
 const LOSS_SHARE_MAX = 0.02;
@@ -22,13 +22,15 @@ export const bucketTier: Tier = {
     const base = clusterPlan(seed, "log");
     const nodes = draws.chance(0.2) ? 1 : base.nodes;
     const horizonMs = Math.round(draws.between(0.3, 1) * base.horizonMs);
-    const faults = base.faults.filter((fault) => fault.at < horizonMs && appliesTo(fault, nodes))
+    // A run with such a disk has neither moves nor a rescue.
+    const mayForget = new Draws(seed, "plan/bucket/disks").chance(0.5);
+    const faults = base.faults.filter((fault) => fault.at < horizonMs && appliesTo(fault, nodes) && (mayForget || !isForgetful(fault)))
       // A rescue leaves a single node, which needs a correct clock.
       .map((fault) => fault.kind === "wrongClock" ? { ...fault, forMs: Math.min(fault.forMs, horizonMs - fault.at) } : fault);
     const has = (...kinds: Fault["kind"][]) => faults.some(({ kind }) => kinds.includes(kind));
     const own = drawWorkload(draws, nodes > 1 && !has("damage") && draws.chance(has("newDisk") ? 0.7 : 0.2), !has("wallJump"));
     const mover = moves.plan(draws);
-    const hasMoves = nodes > 1 && !has("newDisk", "damage") && draws.chance(0.4);
+    const hasMoves = nodes > 1 && !has(...DISK_LOSSES) && draws.chance(0.4);
     const others = [
       ...base.workloads.filter(({ kind }) => kind === elections.kind),
       ...hasMoves ? [{ ...mover, knobs: { ...mover.knobs, lowestMinInSync: 2 } }] : [],

@@ -2,6 +2,7 @@
 import type { Fault, Plan, Tier } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { atLeastOne, type Knobs } from "../workloads/knobs.ts";
+import { DISK_LOSSES } from "./site.ts";
 import { bucketTier } from "./tier.ts";
 import { BEGINNINGS } from "./tiered_topics.ts";
 
@@ -18,7 +19,7 @@ export const tieringTier: Tier = {
     const [own, ...others] = base.workloads;
     const limit = draws.pick(["bytes", "bytes", "time", "space"] as const);
     const has = (...kinds: Fault["kind"][]) => base.faults.some(({ kind }) => kinds.includes(kind));
-    const hasWholeDisks = base.nodes > 1 && !has("newDisk", "damage");
+    const hasWholeDisks = base.nodes > 1 && !has(...DISK_LOSSES);
     const alternates = hasWholeDisks && draws.chance(0.3);
     const retentionMs = atLeastOne(draws.between(500, 4_000));
     const knobs = {

@@ -7,6 +7,7 @@ import { fenceReasonOf } from "./lineage/standing.ts";
 import { latestHeader } from "./objects/load.ts";
 import { newBucket } from "./upload/writer.ts";
 
+const ORIGINAL_ADVICE = "Leave out --restore-copy if these are the original disks of the cluster, and no clone or snapshot";
 const METADATA_MS = 60_000;
 
 /**
@@ -53,7 +54,7 @@ async function checkNewBucket(context: Context): Promise<void> {
   if (tiered !== undefined) {
     throw new BucketUnusable(
       `Cannot use "${url}": old records of "${tiered.name}" are only in "${expected!.url}". Copy all objects from there first, or start ` +
-        `with "--bucket ${expected!.url} --restore-copy", which only reads them`,
+        `with "--bucket ${expected!.url} --restore-copy", which only reads them. ${ORIGINAL_ADVICE}`,
     );
   }
   if (!restores && !isForeign) return await store.probe();

@@ -141,8 +141,10 @@ export class NodeBucket implements Bucket, Context {
 
   refresh(): Promise<void> {
     const { deadlines } = this.services.io;
-    // The answer is then that of the latest round, and the next caller gets the new one.
-    return deadlines.guard(deadlines.in("bucket.refresh", REFRESH_MS), "the bucket", this.#writer.refresh()).catch(() => {});
+    // The only failure is the deadline. The caller then gets the state after the latest round.
+    return deadlines.guard(deadlines.in("bucket.refresh", REFRESH_MS), "the bucket", this.#writer.refresh()).catch((error) =>
+      void problemOf(this.services.io, error)
+    );
   }
   status(deadline: Deadline) {
     return this.#atController("status", null, deadline);

@@ -49,7 +49,8 @@ export class OperatorRequests {
   async #verify(): Promise<void> {
     const show = (state: Verification) => void (state.state === "running" && (this.#verification = state));
     const isStopped = () => !isController(this.#context);
-    const { verification, damage } = await verify(this.#context.store, show, isStopped, this.#writer.manifests);
+    const { store, services: { controller: { image: { bucket } } } } = this.#context;
+    const { verification, damage } = await verify(store, show, isStopped, this.#writer.manifests, bucket?.neededManifest);
     this.#writer.repair(damage);
     if (verification.damagedCount + damage.mendedPacks.length > 0) await this.#nextRound();
     this.#verification = verification;

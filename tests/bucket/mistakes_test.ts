@@ -136,6 +136,30 @@ test("a cluster writes nothing to a new bucket before its copy has finished", as
   expect(await recordsInBucket(target)).toEqual(["0:a", "1:b", "2:c"]);
 });
 
+test("no record leaves the disk for an unfinished copy behind the usual URL", async () => {
+  const [bucket, half] = [newBucket(), newBucket()];
+  await using cluster = await startTiered(bucket, ["a"]);
+  await restart(cluster, () => {
+    cpSync(join(bucket.folder, "manifests"), join(half.folder, "manifests"), { recursive: true });
+    swap(bucket, half);
+  });
+  await write(cluster, "orders", "b");
+  expect(await afterRounds(cluster)).toMatchObject({ lackingTopicCount: 1, problem: expect.stringContaining("that a copy to there has") });
+  await restart(cluster, () => swap(bucket, half));
+  await writeToBucket(cluster, "c");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("verify misses the latest manifests in an outdated copy of the bucket", async () => {
+  const [bucket, outdated] = [newBucket(), newBucket()];
+  await using cluster = await startTiered(bucket, ["a"]);
+  cpSync(bucket.folder, outdated.folder, { recursive: true });
+  await writeToBucket(cluster, "b");
+  await restart(cluster, () => swap(bucket, outdated));
+  await afterRounds(cluster);
+  expect((await cli(cluster, "bucket verify")).out).toContain("is damaged or missing");
+});
+
 test("an old snapshot of the disk writes nothing, and the right disk continues", async () => {
   const bucket = newBucket();
   await using cluster = await startTiered(bucket, ["a"]);
@@ -167,10 +191,34 @@ test("the right disk takes the bucket back after an old one has taken it over", 
   await takeOver(cluster);
   await writeToBucket(cluster, "on the old disk");
   await restart(cluster, useRightDisk);
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b"]);
   await takeOver(cluster);
   await writeToBucket(cluster, "c");
-  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c"]);
-  expect(await recordsInBucket(bucket)).toEqual(["0:a", "1:b", "2:c"]);
+  expect(await recordsInBucket(bucket)).toEqual(["0:a", "1:b", "3:c"]);
+  await restoreTopic(cluster, { topic: "orders", as: "theirs" });
+  expect(await read(cluster, "theirs")).toEqual(["0:a", "1:on the old disk"]);
+});
+
+test("a cluster whose records were replaced and have expired reads none of the other cluster", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  const useOldDisk = await cluster.copyDisk(1);
+  await writeToBucket(cluster, "b");
+  await using copy = await bucket.copy();
+  await cluster.stop(1);
+  const useRightDisk = await cluster.copyDisk(1);
+  await restart(cluster, useOldDisk);
+  await takeOver(cluster);
+  await writeToBucket(cluster, "on the old disk");
+  expect(await afterRounds(copy)).toMatchObject({ lackingTopicCount: 1 });
+  valueOf(await bucketOf(cluster).confirm(null, deadlineOf(cluster)));
+  await passHours(cluster, 30);
+  await restart(cluster, useRightDisk);
+  await afterRounds(cluster);
+  const request = { fetchOffset: 1, maxBytes: 1_000, atLeastOne: true, reader: "consumer" } as const;
+  await expect(replicaOn(cluster, 1).read(request, deadlineOf(cluster))).rejects.toThrow("has changes that these disks lack");
+  expect(await bucketOf(cluster).takeOver(deadlineOf(cluster))).toMatchObject({ message: expect.stringContaining("lacks the offsets") });
+  expect(await afterRounds(cluster)).toMatchObject({ state: "copying", lackingTopicCount: 1 });
 });
 
 test("a clone that obeys the advice of its start leaves the original alone", async () => {

@@ -187,6 +187,8 @@ export interface ManifestHeader {
   readonly ownerId: Uuid;
   /** The clusters from which the bucket was taken over, the latest last. */
   readonly formerOwners?: readonly Uuid[];
+  /** The manifests whose changes `bucket take-over` has undone. */
+  readonly abandoned?: readonly (readonly [first: number, last: number])[];
   readonly clusterId: Uuid;
   /** The Raft term of the controller, and a random id of its process. Absent in the manifest with which a restore takes over. */
   readonly writer?: { readonly term: number; readonly id: Uuid };

@@ -1,21 +1,59 @@
 /** Finds out whether a bucket lacks what this cluster has written to it, for example because it is an empty mount or an unfinished copy. */
+import type { Uuid } from "../../protocol/mod.ts";
 import type { BucketImage } from "../../state/mod.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import { keyOf, type Pack } from "../catalog/types.ts";
+import type { Context } from "../context.ts";
+import { surveyLogs } from "../logs.ts";
 import { loadCatalog, type Loaded } from "../objects/load.ts";
 import { checksumOf } from "../objects/manifest.ts";
 import { manifestKey, packKey, type Store } from "../objects/store.ts";
 
+const CHECK_PLACE = "Check that the address leads to the right place, and that a copy to there has finished";
+
+export interface Lack {
+  readonly topicIds: readonly Uuid[];
+  /** Completes the sentence "Nothing is written, because …". */
+  readonly why: string;
+}
+
 /**
- * Returns why tiered topics must not use the bucket, or null. New records would leave the disks for a place that the operator is about to abandon or overwrite.
- * @throws {IoFailed} @throws {DeadlineExceeded}
+ * Returns why these tiered topics must not use the bucket, or null. Their new records would leave the disks for a place that the operator
+ * is about to abandon or overwrite.
+ * @param isKnown whether this process has seen all packs at this URL before. @throws {IoFailed} @throws {DeadlineExceeded}
  */
-export async function lackOf(store: Store, { catalog, lastNumber, damaged }: Loaded, bucket: BucketImage): Promise<string | null> {
-  if (lastNumber === 0) return bucket.neededManifest > 0 ? "it has no manifests. Check that the address leads to the right place" : null;
-  if (bucket.url === store.url) return null;
-  const lack = (key: string) => `it lacks "${key}". First copy all objects from "${bucket.url}"`;
-  if (damaged !== null || lastNumber < bucket.neededManifest) return lack(manifestKey(damaged ?? bucket.neededManifest));
-  const { sizes } = await store.listPacks("", Infinity);
-  const missing = catalog.packs.values().find(({ name, bytes, isDamaged }) => !isDamaged && sizes.get(name) !== bytes);
-  return missing === undefined ? null : lack(packKey(missing.name));
+export async function lackOf(context: Context, loaded: Loaded, topicIds: readonly Uuid[], isKnown: boolean): Promise<Lack | null> {
+  const [{ store }, { catalog, lastNumber, damaged }] = [context, loaded];
+  const { url, neededManifest } = context.services.controller.image.bucket!;
+  if (lastNumber === 0) return neededManifest > 0 ? { topicIds, why: `it has no manifests. ${CHECK_PLACE}` } : null;
+  if (url === store.url) return isKnown ? null : await lackOfEvicted(context, catalog, topicIds);
+  const lack = (key: string) => ({ topicIds, why: `it lacks "${key}". First copy all objects from "${url}"` });
+  if (damaged !== null || lastNumber < neededManifest) return lack(manifestKey(damaged ?? neededManifest));
+  const [missing] = await missingOf(store, [...catalog.packs.values().filter(({ isDamaged }) => !isDamaged)]);
+  return missing === undefined ? null : lack(packKey(missing));
+}
+
+/** Other missing packs are no reason to wait, because their records are uploaded again. */
+async function lackOfEvicted(context: Context, catalog: Catalog, all: readonly Uuid[]): Promise<Lack | null> {
+  const { byKey } = await surveyLogs(context, all);
+  const packsOf = (topicId: Uuid) =>
+    (catalog.topics.get(topicId)?.partitions ?? []).flatMap(({ chunks }, partition) => {
+      const { startOffset = 0, localStartOffset = Infinity } = byKey.get(keyOf({ topicId, partition })) ?? {};
+      return chunks.filter(({ baseOffset, endOffset }) => baseOffset < localStartOffset && endOffset > startOffset).map(({ pack }) => pack);
+    });
+  const missing = new Set(await missingOf(context.store, Array.from(new Set(all.flatMap(packsOf)), (name) => catalog.packs.get(name)!)));
+  const topicIds = all.filter((topicId) => missing.size > 0 && packsOf(topicId).some((name) => missing.has(name)));
+  const [first] = missing;
+  return first === undefined ? null : { topicIds, why: `it lacks "${packKey(first)}", whose records have left the disks. ${CHECK_PLACE}` };
+}
+
+function missingOf(store: Store, packs: readonly Pack[]): Promise<readonly string[]> {
+  const list = async () => {
+    const sizes = packs.length === 0 ? null : (await store.listPacks("", Infinity)).sizes;
+    packs = packs.filter(({ name, bytes }) => sizes!.get(name) !== bytes);
+    return packs.map(({ name }) => name);
+  };
+  return store.readAgain(list, ({ length }) => length === 0);
 }
 
 /**

@@ -7,34 +7,22 @@ import type { Catalog, Draft } from "../catalog/catalog.ts";
 import { endOf, keyOf, type PartitionCopy, type PartitionKey, type TopicCopy } from "../catalog/types.ts";
 import type { Context } from "../context.ts";
 import { StepFailed } from "../errors.ts";
-import { type Logs, surveyLogs } from "../logs.ts";
-import { latestHeader, loadCatalog } from "../objects/load.ts";
+import type { Logs } from "../logs.ts";
 import { addExisting, keptEndOf, restartCopy } from "../upload/plan.ts";
-import { fenceReasonOf, type Reader } from "./standing.ts";
+import { unlessExpired } from "./own_catalog.ts";
+import { isAbandoned } from "./standing.ts";
 
-/** What this cluster knows of its copy: the catalog after its last manifest, or only its logs if that manifest has expired. */
+/** What this cluster knows of its copy: the catalog after its last manifest, unless that is gone, and its logs. */
 export interface OwnState {
   readonly catalog: Catalog | null;
   readonly logs: Logs;
 }
 
-/** @throws {IoFailed} @throws {DeadlineExceeded} */
-export async function readOwnState(context: Context, reader: Reader): Promise<OwnState> {
-  const { store } = context;
-  const lastNumber = reader.bucket!.announcedManifest || Infinity;
-  for (const number of (await store.listManifests()).filter((number) => number <= lastNumber).reverse()) {
-    const header = await latestHeader(store, [number]);
-    if (header === null || fenceReasonOf(header, reader) !== null) continue;
-    const { catalog, damaged } = await loadCatalog(store, number);
-    const isComplete = damaged === null && number >= reader.bucket!.neededManifest;
-    return { catalog: isComplete ? catalog : null, logs: await surveyLogs(context, null) };
-  }
-  return { catalog: null, logs: await surveyLogs(context, null) };
-}
-
 /** @param draft begins with the catalog of the other cluster. @throws {StepFailed} */
 export function reclaim({ services: { controller } }: Context, draft: Draft, { catalog, logs }: OwnState): void {
-  const own = catalog !== null && catalog.header!.number >= draft.catalog.snapshots[0]!.number ? catalog : null;
+  const own = unlessExpired(catalog, draft.catalog);
+  const isDisplaced = isAbandoned(controller.image.bucket!, draft.catalog.header);
+  if (own !== null && isDisplaced) withdrawLosses(draft, own);
   for (const topic of own?.topics.values() ?? []) putBack(draft, topic, own!);
   for (const { topicId, name, partitions } of controller.image.topics.values()) {
     for (const { partition } of partitions) {
@@ -42,9 +30,17 @@ export function reclaim({ services: { controller } }: Context, draft: Draft, { c
       if (own?.copyOf(key) !== undefined || !draft.catalog.copyOf(key)?.chunks.length) continue;
       const log = logs.byKey.get(keyOf(key));
       if (log === undefined) throw new StepFailed(`"${name}-${partition}" has no working leader. "barnabas doctor" shows why`);
-      // Both clusters agree on the records that have left these disks. All later ones are uploaded again.
-      restartCopy(draft, key, keptEndOf(log));
+      // Both clusters agree on the records that have left these disks, unless the other one has replaced them. The rest is uploaded again.
+      restartCopy(draft, key, isDisplaced ? 0 : keptEndOf(log));
     }
+  }
+}
+
+/** The other cluster has listed records of this one as lost. They return now, and an undo must find the other's records instead. */
+function withdrawLosses(draft: Draft, own: Catalog): void {
+  const lostIn = ({ deletions }: Catalog) => new Set(deletions.flatMap(({ kind, metadata }) => kind === "lost" ? [metadata.topicId] : []));
+  for (const topicId of lostIn(draft.catalog).difference(lostIn(own))) {
+    if (own.topics.has(topicId)) draft.add({ type: "lossConfirmed", topicId });
   }
 }
 
@@ -57,7 +53,8 @@ function putBack(draft: Draft, { metadata, partitions }: TopicCopy, own: Catalog
   for (const [partition, copy] of partitions.entries()) {
     const key = { topicId, partition };
     const other = draft.catalog.copyOf(key)!;
-    const hasOtherRecords = endOf(other) > endOf(copy) || other.history > copy.history;
+    const hasBegunAnew = other.history > copy.history && other.chunks.some(({ pack }) => !own.packs.has(pack));
+    const hasOtherRecords = endOf(other) > endOf(copy) || hasBegunAnew;
     if (hasOtherRecords) draft.noteDeletion(metadata, "lost");
     // A new history keeps an undo from mixing the records of both clusters.
     const history = Math.max(copy.history, other.history) + Number(hasOtherRecords || before === undefined);

@@ -22,6 +22,12 @@ export function fenceReasonOf(header: ManifestHeader, { bucket, term, id }: Read
   return header.number <= bucket.neededManifest || header.id === bucket.announcedId ? null : "ahead";
 }
 
+/** Returns whether a takeover has put aside the manifest on which this cluster relies. Later catalogs then have other records. */
+export function isAbandoned({ neededManifest, restoredManifest }: BucketImage, latest: ManifestHeader | null): boolean {
+  const number = Math.max(neededManifest, restoredManifest);
+  return latest?.abandoned?.some(([first, last]) => first <= number && number <= last) ?? false;
+}
+
 const DOCTOR = '"barnabas doctor" lists the choices';
 
 /** Returns what is wrong, for logs and the status. @param latest null if no manifest can be read. */

@@ -45,12 +45,14 @@ export interface Damage {
 /**
  * Calls `onProgress` for the first time before it returns.
  * @param written what the writer knows. The bucket does not show that its latest manifests are missing, or which packs a damaged one has.
+ * @param neededNumber the latest manifest that the metadata knows.
  */
 export async function verify(
   store: Store,
   onProgress: (state: Verification) => void,
   isStopped: () => boolean,
   written: Pick<Loaded, "catalog" | "lastNumber"> | null = null,
+  neededNumber = 0,
 ) {
   const startedAtMs = store.io.clock.wall();
   let state: Verification = { startedAtMs, state: "running", failure: null, checkedBytes: 0, totalBytes: 0, damagedCount: 0, damaged: [] };
@@ -63,7 +65,7 @@ export async function verify(
   try {
     const listed = await loadCatalog(store);
     const loaded = written === null ? await withMissingEnd(store, listed, false) : listed;
-    const lastNumber = Math.max(loaded.lastNumber, writtenNumber);
+    const lastNumber = Math.max(loaded.lastNumber, writtenNumber, neededNumber);
     if (lastNumber === 0) throw new BucketUnusable(`Cannot verify "${store.url}": it has no copy of a cluster`);
     manifests = await damagedManifests(store, { ...loaded, lastNumber });
     // The writer needs no recovery: its next snapshot has everything.

@@ -10,7 +10,8 @@ import { latestHeader, type Loaded } from "./load.ts";
 import { checksumOf, encodeHeader, encodeManifest, HEADER_AT } from "./manifest.ts";
 import { manifestKey, type Store } from "./store.ts";
 
-const FORMER_OWNERS_MAX = 16;
+/** Number of takeovers that a header remembers. */
+const TAKEOVERS_MAX = 16;
 
 export interface Author extends Pick<ManifestHeader, "ownerId" | "clusterId" | "writer"> {
   /** Returns the id of the next manifest. @param previous the latest manifest that can be read. */
@@ -24,6 +25,7 @@ export class ManifestLog {
   readonly #formerOwners: NonNullable<ManifestHeader["formerOwners"]>;
   /** The run time minus the monotonic time. */
   readonly #runOffsetMs: number;
+  #abandoned: NonNullable<ManifestHeader["abandoned"]>;
   #lastNumber: number;
   #latest: ManifestHeader | null;
   /** Whether the manifests in the bucket add up to `catalog`. */
@@ -38,8 +40,9 @@ export class ManifestLog {
     this.#author = author;
     this.#lastNumber = lastNumber;
     this.#latest = latest;
+    this.#abandoned = latest?.abandoned ?? [];
     const owners = latest === null ? [] : [...latest.formerOwners ?? [], latest.ownerId];
-    this.#formerOwners = owners.filter((owner) => owner !== author.ownerId).slice(-FORMER_OWNERS_MAX);
+    this.#formerOwners = owners.filter((owner) => owner !== author.ownerId).slice(-TAKEOVERS_MAX);
     const runMs = [latest, ...catalog.snapshots].reduce((max, one) => Math.max(max, one?.runMs ?? 0), 0);
     this.#runOffsetMs = runMs - store.io.clock.mono();
     this.#complete = catalog.header?.complete;
@@ -71,16 +74,23 @@ export class ManifestLog {
     this.#complete = complete ?? (this.#complete && { ...this.#complete, isCurrent: false });
   }
 
-  /** Writes the next manifest, unless it would change nothing and is not forced.
-   * @throws {StepFailed} @throws {IoFailed} @throws {DeadlineExceeded} */
-  async write({ changes }: Draft, isForced = false): Promise<void> {
+  /** Writes the next manifest, unless it would change nothing. @throws {StepFailed} @throws {IoFailed} @throws {DeadlineExceeded} */
+  async write({ changes }: Draft): Promise<void> {
     if (!this.#isContinuous) return await this.writeSnapshot();
     const hasCaughtUp = this.#complete?.isCurrent && !this.catalog.header!.complete?.isCurrent;
-    if (changes.length === 0 && !isForced && !hasCaughtUp) return;
+    if (changes.length === 0 && !hasCaughtUp) return;
     const hasPrevious = await this.checkPlace();
     await this.#create(this.catalog.header!.snapshotNumber, () => [...this.#repeats, ...changes]);
     this.#repeats = repeatsOf(changes, this.catalog);
     if (!hasPrevious) await this.writeSnapshot();
+  }
+
+  /** Like `write`, for a draft that undoes all manifests after `lastKept`. */
+  async writeTakeover({ changes }: Draft, lastKept: number): Promise<void> {
+    this.#abandoned = [...this.#abandoned, [lastKept + 1, this.#lastNumber] as const].slice(-TAKEOVERS_MAX);
+    this.#complete = undefined;
+    if (this.#isContinuous) await this.#create(this.catalog.header!.snapshotNumber, () => changes);
+    else await this.writeSnapshot();
   }
 
   /** Writes the whole catalog. Call `write` first, so that the manifests before the snapshot can stand in for it. */
@@ -124,6 +134,7 @@ export class ManifestLog {
       ...id !== undefined && { id },
       ...previous?.number === number - 1 && { previousChecksum: checksumOf(previous) },
       ...this.#formerOwners.length > 0 && { formerOwners: this.#formerOwners },
+      ...this.#abandoned.length > 0 && { abandoned: this.#abandoned },
       ...this.#complete && { complete: this.#complete },
     };
     this.catalog.seal(header);

@@ -2,14 +2,16 @@
 import { invariant } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
 import { type BucketImage, hasTieredPartitions, refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
-import { type Catalog, Draft } from "../catalog/catalog.ts";
+import { Catalog, Draft } from "../catalog/catalog.ts";
 import type { Pack } from "../catalog/types.ts";
 import { type Context, isController, log, STEP_MS, undoMs } from "../context.ts";
 import { problemOf, StepFailed } from "../errors.ts";
 import { Announcements } from "../lineage/announcements.ts";
 import { lackOf, withKnownManifests } from "../lineage/missing.ts";
-import { readOwnState, reclaim } from "../lineage/reclaim.ts";
-import { fenceProblem, fenceReasonOf, type Reader } from "../lineage/standing.ts";
+import { readOwnCatalog, unlessExpired } from "../lineage/own_catalog.ts";
+import { reclaim } from "../lineage/reclaim.ts";
+import { fenceProblem, fenceReasonOf, isAbandoned, type Reader } from "../lineage/standing.ts";
+import { surveyLogs } from "../logs.ts";
 import { Loop } from "../loop.ts";
 import type { Report } from "../messages.ts";
 import type { Damage } from "../objects/inspect.ts";
@@ -59,9 +61,8 @@ interface Session {
   readonly readBack: ReadBack;
   /** Whether the next round must read the bucket again. */
   isStale: boolean;
-  /** Monotonic time. */
+  /** Monotonic times. */
   refreshesAt: number;
-  /** Monotonic time. */
   sweepsAt: number;
   /** The name of the last pack that an unfinished sweep has seen, or null. */
   sweptTo: string | null;
@@ -93,6 +94,12 @@ export class Writer {
   #loaded: Loaded | null = null;
   /** Whether `#loaded` has exactly the changes of its manifests, so that later ones can be added. */
   #isLoadedExact = false;
+  /** See `catalog`. */
+  #readable: Catalog | null = null;
+  /** The result of `readOwnCatalog`, while the cluster is fenced. */
+  #ownCatalog: Catalog | null | undefined;
+  /** Whether this process has found all packs of the tiered topics once. A mount is wrong from a start on. */
+  #hasSeenPacks = false;
   /** The tiered topics of which the latest round has missed records. */
   #lacking: ReadonlySet<Uuid> = new Set();
   /** The topics whose lost records an operator has given up, each with the number of rounds for which that still applies. */
@@ -117,7 +124,7 @@ export class Writer {
 
   /** The catalog for readers. It outlasts a failure, and may then have chunks that no manifest has. Their packs stay until it is replaced. */
   get catalog(): Catalog | null {
-    return isController(this.#context) && this.#fenceReason !== "foreign" ? this.#loaded?.catalog ?? null : null;
+    return isController(this.#context) ? this.#readable : null;
   }
 
   get lacking(): ReadonlySet<Uuid> {
@@ -194,7 +201,7 @@ export class Writer {
     // An idle cluster may not have noticed yet that it is fenced.
     const takesOver = this.isTakingOver;
     if (!mayWrite || takesOver || this.#session?.isStale || this.#session?.term !== controller.quorum().term) this.#session = null;
-    if (!isController(this.#context)) [this.#loaded, this.#fenceReason, this.#takeoverRounds] = [null, null, 0];
+    if (!isController(this.#context)) this.#forget();
     if (!mayWrite) return isController(this.#context) && !bucket?.isRestoring ? await this.#followOriginal() : Infinity;
     const startedAt = io.clock.mono();
     let outcome: { readonly problem: string | null; readonly hasBacklog: boolean };
@@ -215,28 +222,34 @@ export class Writer {
     return this.#failures === 0 ? regularMs : Math.min(regularMs, RETRY_MS * 2 ** (this.#failures - 1));
   }
 
+  #forget(): void {
+    this.#loaded = this.#readable = this.#fenceReason = null;
+    this.#ownCatalog = undefined;
+    this.#takeoverRounds = 0;
+  }
+
   /** Serves the tiered topics of a cluster that is fenced, or whose bucket fails. Returns false if that should be repeated soon. */
   async #whileNotWriting(): Promise<boolean> {
     try {
-      return await this.#tiers.withoutRound(this.#fenceReason === "taken-over" ? this.#intactCatalog : null) === null;
+      // Only the leader epochs of a restored cluster show where its own records begin.
+      const isOfTakeover = this.#fenceReason === "taken-over" && this.#loaded?.damaged === null;
+      return await this.#tiers.withoutRound(isOfTakeover || this.#readable === this.#ownCatalog ? this.#readable : null) === null;
     } catch (error) {
       log("warn", "Cannot change the tiered topics", { problem: problemOf(this.#context.services.io, error) });
       return false;
     }
   }
 
-  get #intactCatalog(): Catalog | null {
-    return this.#loaded?.damaged === null ? this.#loaded.catalog : null;
-  }
-
   /** Serves the tiered topics of a cluster that was made with `--restore-copy`. Returns the time until the next attempt. */
   async #followOriginal(): Promise<number> {
-    const { io } = this.#context.services;
+    const { io, controller } = this.#context.services;
     if (!this.#tiers.areInUse && this.#lacking.size === 0) return Infinity;
     const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
     let problem: string | null;
     try {
-      problem = await this.#tiers.followOriginal((await this.#load()).catalog, givenUp, lacking);
+      const { catalog, latest } = await this.#load();
+      this.#readable = isAbandoned(controller.image.bucket!, latest) ? new Catalog() : catalog;
+      problem = await this.#tiers.followOriginal(this.#readable, givenUp, lacking);
       this.#lacking = lacking;
       this.#givenUp.clear();
     } catch (error) {
@@ -256,16 +269,20 @@ export class Writer {
     const announcements = new Announcements(this.#context, term);
     if (takesOver) await this.#reclaim(term, announcements);
     const found = await this.#load();
-    this.#fenceReason = this.#fenceReasonOf(found, await this.#reader(term));
+    const reader = await this.#reader(term);
+    this.#fenceReason = this.#fenceReasonOf(found, reader);
     if (this.#fenceReason !== null) {
       this.#lacking = new Set();
+      this.#readable = this.#fenceReason === "foreign" ? null : await this.#catalogOfFenced(found, reader);
       throw new StepFailed(fenceProblem(this.#fenceReason, store.url, found.latest));
     }
+    [this.#readable, this.#ownCatalog] = [found.catalog, undefined];
     await this.#refuseUnfinishedCopy(found);
     const bucket = await this.#useBucket();
     this.#isLoadedExact = false;
     const loaded = this.#loaded = await withKnownManifests(store, found, bucket);
     const { notes } = await this.#recovery.recover(loaded, bucket.ownerId);
+    this.#readable = loaded.catalog;
     for (const note of notes) log("warn", "The controller uses packs without their manifests, and uploads the rest again", { note });
     this.#hasDamagedManifests ||= loaded.damaged === null && loaded.lacksSnapshot;
     const manifests = this.#manifestLog(loaded, term, (number, previous) => announcements.announce(number, previous));
@@ -282,6 +299,15 @@ export class Writer {
       sweepProblem: null,
       unknownPacks: [],
     };
+  }
+
+  async #catalogOfFenced({ catalog, latest }: Loaded, reader: Reader): Promise<Catalog | null> {
+    if (!this.#tiers.areInUse) return null;
+    this.#ownCatalog = unlessExpired(
+      this.#ownCatalog === undefined ? await readOwnCatalog(this.#context.store, reader) : this.#ownCatalog,
+      catalog,
+    );
+    return this.#ownCatalog ?? (isAbandoned(reader.bucket!, latest) ? null : catalog);
   }
 
   async #load(): Promise<Loaded> {
@@ -323,14 +349,15 @@ export class Writer {
   /** Writes the next manifest on top of those of another cluster. That one then fails to write this number, and is fenced. */
   async #reclaim(term: number, announcements: Announcements): Promise<void> {
     const { services: { io }, store } = this.#context;
-    const own = await readOwnState(this.#context, await this.#reader(term));
+    const own = { catalog: await readOwnCatalog(store, await this.#reader(term)), logs: await surveyLogs(this.#context, null) };
     const listed = await loadCatalog(store);
     const reader = await this.#reader(term);
     const loaded = await withLaterManifests(store, listed);
     if (!mayBeTakenOver(this.#fenceReasonOf(loaded, reader))) return;
     const draft = new Draft(loaded.catalog, io.clock.wall());
     reclaim(this.#context, draft, own);
-    await this.#manifestLog(loaded, term, (number) => announcements.announceTakeover(number)).write(draft, true);
+    const manifests = this.#manifestLog(loaded, term, (number) => announcements.announceTakeover(number));
+    await manifests.writeTakeover(draft, own.catalog?.header!.number ?? reader.bucket!.neededManifest);
     log("warn", "This cluster has taken the bucket over, and the other one is fenced", { url: store.url, other: loaded.latest?.clusterId });
   }
 
@@ -338,10 +365,10 @@ export class Writer {
   async #refuseUnfinishedCopy(loaded: Loaded): Promise<void> {
     const { services: { controller: { image } }, store } = this.#context;
     const tiered = [...image.topics.values()].filter((topic) => hasTieredPartitions(topic) && !this.#givenUp.has(topic.topicId));
-    const lack = tiered.length === 0 ? null : await lackOf(store, loaded, image.bucket!);
-    if (lack === null) return;
-    this.#lacking = new Set(tiered.map(({ topicId }) => topicId));
-    throw new StepFailed(`Nothing is written to "${store.url}", because ${lack}`);
+    const lack = tiered.length === 0 ? null : await lackOf(this.#context, loaded, tiered.map(({ topicId }) => topicId), this.#hasSeenPacks);
+    if (lack === null) return void (this.#hasSeenPacks = true);
+    this.#lacking = new Set(lack.topicIds);
+    throw new StepFailed(`Nothing is written to "${store.url}", because ${lack.why}`);
   }
 
   /** Notes a new URL in the metadata. @throws {StepFailed} */

@@ -27,13 +27,11 @@ export class UndoTime {
   }
 
   /** Returns the value for the next manifest. The controller must call this before anything expires in its term. */
-  follow({ entries, header }: Catalog): number {
+  follow({ entries }: Catalog): number {
     const { io, controller } = this.#services;
     const { term } = controller.quorum();
     if (term === this.#earlier.term) return this.#ofStartsMs;
-    // After a restore, the time begins anew with the settings of the new cluster.
-    const isOwn = (header?.number ?? 0) > (controller.image.bucket?.restoredManifest ?? 0);
-    const ms = isOwn ? entries.values().find((entry) => entry.type === "cleanupDefaults")?.undoMs ?? 0 : 0;
+    const ms = entries.values().find((entry) => entry.type === "cleanupDefaults")?.undoMs ?? 0;
     this.#earlier = { term, ms, endsAt: io.clock.mono() + ms };
     if (ms > this.#ownMs && !this.#isConfirmed) {
       log("warn", `This node was started with a lower "${UNDO_SETTING}" than the last controller, and will give up deletions earlier`, {

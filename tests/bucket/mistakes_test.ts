@@ -150,6 +150,33 @@ test("no record leaves the disk for an unfinished copy behind the usual URL", as
   expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c"]);
 });
 
+test("records that a restore has skipped in an unfinished copy can be restored when the copy has finished", async () => {
+  const bucket = newBucket();
+  await using old = await bucket.start({}, withOrders);
+  for (const value of ["a", "b", "c"]) await write(old, "orders", value).then(() => copyAll(old));
+  destroy(old);
+  const [late, aside] = [bucket.files("packs")[1]!, join(bucket.folder, "aside")];
+  renameSync(late, aside);
+  await using cluster = await bucket.start({ "bucket.restore": "true", "bucket.restore.skip.damaged": "true" });
+  await copyAll(cluster);
+  await passHours(cluster, 30);
+  expect(bucketOf(cluster).health.lostTopicCount).toBe(1);
+  renameSync(aside, late);
+  await restoreTopic(cluster, { topic: "orders", as: "whole" });
+  expect(await read(cluster, "whole")).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("doctor notices at once that the packs of an idle cluster cannot be read", async () => {
+  await using cluster = await startTiered(newBucket(), ["a"]);
+  const { get } = DirectoryStore.prototype;
+  using _ = spyOn(DirectoryStore.prototype, "get").mockImplementation(function (this: DirectoryStore, key, ...rest) {
+    return key.startsWith("packs/") ? Promise.reject(new IoFailed("read", key, "EACCES")) : get.call(this, key, ...rest);
+  });
+  expect(await afterRounds(cluster)).toMatchObject({ readProblem: null });
+  await cli(cluster, "doctor");
+  expect(await afterRounds(cluster)).toMatchObject({ readProblem: expect.stringContaining("packs/") });
+});
+
 test("verify misses the latest manifests in an outdated copy of the bucket", async () => {
   const [bucket, outdated] = [newBucket(), newBucket()];
   await using cluster = await startTiered(bucket, ["a"]);

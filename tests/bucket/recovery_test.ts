@@ -76,6 +76,9 @@ test("the packs of the latest manifest look like those of an unfinished round, a
   expect(await read(copy, "orders")).toEqual(numbered("a"));
   await using salvaged = await bucket.copy(SKIP);
   expect(await read(salvaged, "orders")).toEqual(numbered("ab"));
+  expect((await runWith({ isReal: true }, "bucket", "verify", "--bucket", bucket.url)).out).toContain("or that manifest is missing");
+  await using restored = await bucket.restore();
+  await copyAll(restored, () => bucketOf(restored).health.strayObjectCount === 1);
 });
 
 test("a topic that the missing manifest has deleted does not return, and can be restored", async () => {

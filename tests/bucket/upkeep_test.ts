@@ -276,7 +276,7 @@ test("an undo finds the records of a second loss, although the bucket still has 
   }
 });
 
-test("after a restore with a shorter bucket.undo.ms, older deletions can be undone for that time", async () => {
+test("after a restore with a shorter bucket.undo.ms, older deletions can be undone for the longer time", async () => {
   const bucket = newBucket();
   await using old = await bucket.start({ "bucket.undo.ms": `${100 * HOUR_MS}` }, topicsOf("orders"));
   await write(old, "orders", "secret");
@@ -287,7 +287,8 @@ test("after a restore with a shorter bucket.undo.ms, older deletions can be undo
   await old.stop(1);
   await using cluster = await bucket.restore();
   cluster.setClockAhead(1, 48 * HOUR_MS);
-  await passHours(cluster, 23);
+  await copyAll(cluster);
+  await passHours(cluster, 99);
   expect((await statusOf(cluster)).contents!.deletions).toMatchObject([{ topic: "orders" }]);
   expect(bucket.has("secret")).toBe(true);
   await passHours(cluster, 4);

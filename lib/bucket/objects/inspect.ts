@@ -17,6 +17,9 @@ export const damagedManifest = (url: string, number: number): string =>
   `Cannot read the latest state of "${url}": "${manifestKey(number)}" is damaged or missing. ` +
   `If its cluster still runs, run "barnabas bucket verify" there. ${SKIP_ADVICE}`;
 
+const unfinishedUpload = (number: number): string =>
+  `Some packs belong to "${manifestKey(number)}", which does not exist. Either their upload has not finished, or that manifest is missing`;
+
 /** Returns null if the bucket is empty. @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded} */
 export async function readContents(io: Io, objects: ObjectStore): Promise<BucketContents | null> {
   return contentsOf(objects.url, await readCatalog(io, objects));
@@ -69,9 +72,9 @@ export async function verify(
     if (lastNumber === 0) throw new BucketUnusable(`Cannot verify "${store.url}": it has no copy of a cluster`);
     manifests = await damagedManifests(store, { ...loaded, lastNumber });
     // The writer needs no recovery: its next snapshot has everything.
-    if (written === null && loaded.damaged !== null) {
-      update({ notes: (await new Recovery(store).recover(await withMissingEnd(store, listed, true))).notes });
-    }
+    const withLastPacks = written === null ? await withMissingEnd(store, listed, true) : null;
+    if (withLastPacks !== null && loaded.damaged !== null) update({ notes: (await new Recovery(store).recover(withLastPacks)).notes });
+    else if (withLastPacks?.damaged) update({ notes: [unfinishedUpload(withLastPacks.damaged)] });
     const known = manifests.length > 0 && written !== null ? writtenPacks : [...loaded.catalog.packs.values()];
     const packs = known.filter(({ unknown }) => unknown === undefined);
     update({ totalBytes: sizeOf(packs) });

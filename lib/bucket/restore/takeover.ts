@@ -1,7 +1,9 @@
 /** Prepares the catalog for a restored cluster, so that it can continue the copy of the old one. Does no I/O. */
 import { OFFSETS_TOPIC } from "../../protocol/mod.ts";
+import type { MetadataImage } from "../../state/mod.ts";
 import type { Catalog, Draft } from "../catalog/catalog.ts";
-import { endOf, type RestoredEnds } from "../catalog/types.ts";
+import { endOf, manifestOfPack, type RestoredEnds } from "../catalog/types.ts";
+import { restartCopy } from "../upload/plan.ts";
 
 /** Returns the changes with which a restored cluster continues the copy. */
 export function takeOver(draft: Draft): Draft {
@@ -19,6 +21,21 @@ export function takeOver(draft: Draft): Draft {
     }
   }
   return draft;
+}
+
+/**
+ * Notes a loss in the restored partitions that have chunks in these damaged packs. The restore may have skipped them, and the next uploads
+ * then replace them by gaps. The packs may still return, for example when a copy of the bucket has finished.
+ */
+export function noteSkipped(draft: Draft, { bucket, topics }: MetadataImage, damagedPacks: readonly string[]): void {
+  const restored = new Set(damagedPacks.filter((name) => manifestOfPack(name) <= bucket!.restoredManifest));
+  for (const { topicId, restore } of restored.size === 0 ? [] : topics.values()) {
+    const stored = draft.catalog.topics.get(topicId);
+    if (!restore?.isUnconfirmed || stored === undefined || stored.metadata.isTiered) continue;
+    for (const [partition, { chunks }] of stored.partitions.entries()) {
+      if (chunks.some(({ pack }) => restored.has(pack))) restartCopy(draft, { topicId, partition }, Infinity);
+    }
+  }
 }
 
 function endsOf({ header, topics: all }: Catalog): RestoredEnds {

@@ -164,6 +164,14 @@ export class ReadBack {
     if (!problem) this.#sample = null;
   }
 
+  /** Reads a byte of the oldest pack, which a lifecycle rule reaches first. If that fails, it becomes the sample, and this returns false. */
+  async ofOldest({ packs }: Catalog): Promise<boolean> {
+    const pack = packs.values().find(({ isDamaged, retiredIn }) => !isDamaged && retiredIn === undefined);
+    const problem = pack && await this.#flawOf(pack, 1).catch((error) => problemOf(this.#context.services.io, error));
+    if (problem) this.#sample = pack!.name;
+    return !problem;
+  }
+
   #flawOf({ name, bytes, crc }: Pack, bytesMax = Infinity): Promise<"missing" | "wrong" | null> {
     const length = Math.min(bytes, bytesMax);
     const flawOf = (found: Uint8Array | null) =>

@@ -45,7 +45,8 @@ async function unknownPacks(store: Store, { catalog, lastNumber }: ManifestLog, 
   const isKept = (number: number) => number >= catalog.snapshots[0]!.number && number <= lastNumber;
   const intact = new Set<number>();
   for await (const [number, manifest] of readManifests(store, new Set(sizes.map(([name]) => manifestOfPack(name)).filter(isKept)))) {
-    if (manifest !== null) intact.add(number);
+    // The manifest of a restore has no writer. It may have taken the number of one that was missing.
+    if (manifest?.header.writer !== undefined) intact.add(number);
   }
   return sizes.map(([name, bytes]): Pack => {
     return { name, bytes, crc: 0, isDamaged: true, unknown: intact.has(manifestOfPack(name)) ? "leftover" : "stray" };

@@ -20,6 +20,7 @@ import { decodeManifest } from "../objects/manifest.ts";
 import { type Author, ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
 import { Recovery } from "../recovery/recovery.ts";
+import { noteSkipped } from "../restore/takeover.ts";
 import type { PartitionSource } from "../restore/source.ts";
 import { Tiers } from "../tiering/tiers.ts";
 import { adopt } from "../tiering/adoption.ts";
@@ -136,7 +137,7 @@ export class Writer {
     this.#givenUp.set(topicId, GIVE_UP_ROUNDS);
   }
 
-  /** An idle cluster makes no requests, so it would notice a takeover or a wrong mount only at its next sweep. Never rejects. */
+  /** An idle cluster makes no requests, so it would notice a takeover, a wrong mount or an archive only at its next sweep. Never rejects. */
   async refresh(): Promise<void> {
     const [session, { services: { io }, store }] = [this.#session, this.#context];
     if (session === null || io.clock.mono() < session.refreshesAt) return;
@@ -145,11 +146,12 @@ export class Writer {
       const { manifests, manifests: { lastNumber } } = session;
       await manifests.checkPlace();
       const next = decodeManifest(lastNumber + 1, await store.getManifest(lastNumber + 1));
-      if (next === null || next.header.writer?.id === this.#id) return;
+      session.isStale = next !== null && next.header.writer?.id !== this.#id;
+      if (!session.isStale && await session.readBack.ofOldest(manifests.catalog)) return;
     } catch (error) {
       log("debug", "Reading the bucket again", { cause: problemOf(io, error) });
+      session.isStale = true;
     }
-    session.isStale = true;
     await this.loop.wake();
   }
 
@@ -394,6 +396,7 @@ export class Writer {
     const [checked, confirmed] = [[...this.#checkedPacks], [...this.#confirmed]];
     const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
     markDamaged(draft, checked);
+    noteSkipped(draft, controller.image, checked.flatMap(([name, isDamaged]) => isDamaged ? [name] : []));
     keepUnknown(draft, session.unknownPacks.splice(0));
     for (const [topicId, sources] of this.#adoptions) adopt(draft, controller.image.topicById(topicId), sources);
     for (const { kind, metadata: { topicId }, manifestNumber } of catalog.deletions) {

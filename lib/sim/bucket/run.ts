@@ -352,7 +352,9 @@ export class BucketRun {
     let content = this.#readCopied(site);
     const undoMs = this.#plan.knobs["bucket.undo.ms"]!;
     if (undoMs < LONG_UNDO_MS && this.#is("hasExactClocks")) content = this.#checkExpiry(site, content, undoMs);
-    if (!this.#is("fragileReplicas") && this.#status(site).health.lostTopicCount > 0) throw new Violation("lost records: a false alarm");
+    // The records that a salvage has skipped count as lost.
+    const mayHaveLost = this.#is("fragileReplicas") || this.#is("salvages");
+    if (!mayHaveLost && this.#status(site).health.lostTopicCount > 0) throw new Violation("lost records: a false alarm");
     if (undoMs === LONG_UNDO_MS) this.#awaitIdleness(site);
     return content;
   }

@@ -99,7 +99,9 @@ export class Replay {
     const safe = keepsOffsets && this.losses.length === 0 ? offsets.filter(({ endsInPack }) => !endsInPack) : [];
     for (const copy of safe) this.#store(copy);
     if (safe.length < offsets.length) {
-      this.losses.push("Offsets of groups stay as before the missing manifests, so that no group skips work");
+      this.losses.push(
+        'Offsets of groups stay as before the missing manifests. A group that was new then has none: set them with "barnabas group reset-offsets"',
+      );
     }
     this.#copies.clear();
     catalog.seal(header);

@@ -387,7 +387,7 @@ export class Writer {
   }
 
   async #copy(session: Session): Promise<Round> {
-    const { io, controller } = this.#context.services;
+    const { io, controller, settings } = this.#context.services;
     const { manifests, manifests: { catalog }, readBack } = session;
     const startedAt = io.clock.mono();
     // After this, the metadata is at least as new as in all earlier manifests.
@@ -396,7 +396,13 @@ export class Writer {
     const [checked, confirmed] = [[...this.#checkedPacks], [...this.#confirmed]];
     const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
     markDamaged(draft, checked);
-    noteSkipped(draft, controller.image, checked.flatMap(([name, isDamaged]) => isDamaged ? [name] : []));
+    if (settings.bucketRestoreSkipDamaged) {
+      noteSkipped(
+        draft,
+        controller.image,
+        checked.flatMap(([name, isDamaged]) => isDamaged ? name : []),
+      );
+    }
     keepUnknown(draft, session.unknownPacks.splice(0));
     for (const [topicId, sources] of this.#adoptions) adopt(draft, controller.image.topicById(topicId), sources);
     for (const { kind, metadata: { topicId }, manifestNumber } of catalog.deletions) {

@@ -198,6 +198,8 @@ export class BucketRun {
     if (this.#hasTiers) this.#store.mend();
     this.#read(site);
     this.#checkUndos(site);
+    // A restore stops at damage that the cluster has not noticed.
+    if (mistake === "restore" && this.#is("damages")) this.#damageAndRepair(site);
     const steps: Steps = {
       ...{ world: this.#world, store: this.#store, draws: this.#draws, lagMs: this.#lagMs },
       newSite: (mode, nodes, options) => this.#newSite(mode, nodes, options),
@@ -315,6 +317,8 @@ export class BucketRun {
     this.#store.behavior.wrongShare = this.#knob("wrongShare");
     this.#until("The restore", () => site.nodes.haveJoined && site.nodes.areServing);
     this.#store.heal();
+    // Heavy packet loss is a fault too. It fences brokers again and again, so that no client can read everything in time.
+    site.heal();
     // Retention gets its chance.
     this.#pass(site.plan.knobs["log.retention.check.interval.ms"] ?? 0);
     const isSalvage = BUCKET_MODES[site.plan.knobs[BUCKET_MODE]!] === "salvage";

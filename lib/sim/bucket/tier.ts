@@ -11,7 +11,7 @@ import { LONG_UNDO_MS, MISTAKES } from "./mistakes.ts";
 import { BucketRun } from "./run.ts";
 import { appliesTo, DISK_LOSSES, isForgetful } from "./site.ts";
 
-/** Packet loss does not end with the faults. With more, the nodes lose their connections too often for a client to read everything. */
+/** Packet loss continues during a restore. With more, the nodes lose their connections too often to finish it. */
 const LOSS_SHARE_MAX = 0.02;
 
 export const bucketTier: Tier = {

@@ -48,16 +48,16 @@ export const BUCKET_BEHAVIOURS: Readonly<Record<string, () => Promise<void>>> = 
   "bucket.undo.ms": withBucket(async (cluster) => {
     await using admin = await adminOf(cluster);
     await admin.deleteTopics(["orders"]);
-    const deletionsAfter = async (...minutes: readonly number[]) => {
-      for (const minute of minutes) {
-        cluster.setClockAhead(1, minute * 60_000);
+    const deletionsAfter = async (minutes: number) => {
+      for (let count = 0; count < minutes; count++) {
+        await cluster.passTime(60_000);
         await copyAll(cluster);
       }
       return (await statusOf(cluster)).contents!.deletions;
     };
-    expect(await deletionsAfter(1, 2, 3)).toHaveLength(1);
+    expect(await deletionsAfter(3)).toHaveLength(1);
     await set(cluster, "bucket.undo.ms", "1000");
-    expect(await deletionsAfter(4, 5, 6)).toEqual([]);
+    expect(await deletionsAfter(3)).toEqual([]);
   }),
   "bucket.restore.skip.damaged": withBucket(async (cluster, bucket) => {
     await using admin = await adminOf(cluster);

@@ -101,7 +101,6 @@ test("the S3 client explains other errors, without secrets", async () => {
   const cases = [
     [404, "NoSuchBucket", "ENOENT", "the bucket does not exist"],
     [403, "RequestTimeTooSkewed", "EACCES", "Set the clock"],
-    [403, "RequestTimeTooSkewed: too large", "EACCES", "Set the clock"],
     [403, "SignatureDoesNotMatch", "EACCES", "Check AWS_SECRET_ACCESS_KEY"],
     [400, "ExpiredToken", "EACCES", "has expired"],
     [501, "NotImplemented", "EPROTO", "NotImplemented: *** *** ***"],

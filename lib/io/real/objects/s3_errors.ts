@@ -47,9 +47,7 @@ export function refusalOf(status: number, xml: string, permission: Permission, s
       .slice(0, 300);
   const [name, message] = [clean(textOf(xml, "Code")), clean(textOf(xml, "Message"))];
   const detail = name || `HTTP ${status}`;
-  // Some servers add words to the code, or send it as the message of AccessDenied.
-  const known = Object.keys(KNOWN).find((code) => `${name} ${message}`.includes(code));
-  if (known !== undefined) return new Refusal(KNOWN[known]![0], `${KNOWN[known]![1]} (${detail})`);
+  if (Object.hasOwn(KNOWN, name)) return new Refusal(KNOWN[name]![0], `${KNOWN[name]![1]} (${detail})`);
   const said = message === "" ? detail : `${detail}: ${message}`;
   if (status === 401 || status === 403 || name === "AccessDenied") {
     // Without the permission to list, S3 hides that a key is missing.

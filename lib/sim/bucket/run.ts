@@ -104,6 +104,8 @@ export class BucketRun {
     const first = this.#newSite("copy", nodes);
     this.#work(first, faults, horizonMs);
     if (![...this.#store.objects.keys()].some((key) => key.startsWith("manifests/"))) {
+      // With tiny packs and a slow store, the clients can be faster than the uploads for ever.
+      first.stopClients();
       first.heal();
       this.#store.heal();
       if (this.#hasTiers) this.#store.mend();

@@ -313,6 +313,18 @@ test("one confirmed command takes the bucket back from a restore, whatever that 
   expect(await read(cluster, "orders")).toEqual(expected);
 });
 
+test.each([false, true])("the packs of a fenced cluster raise no warning after its takeover (seen by the other: %p)", async (isSeen) => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  await using intruder = await bucket.restore({ tuningOf: () => ({ bucket: isSeen ? { sweepMs: 0 } : {} }) });
+  await copyAll(intruder);
+  await write(cluster, "orders", "b");
+  await afterRounds(cluster);
+  expect(await afterRounds(intruder)).toMatchObject({ strayObjectCount: Number(isSeen) });
+  await takeOver(cluster);
+  expect(await afterRounds(cluster)).toMatchObject({ state: "copying", strayObjectCount: 0, lostTopicCount: 0 });
+});
+
 test("doctor notices that an idle cluster has lost its bucket", async () => {
   const bucket = newBucket();
   await using cluster = await startTiered(bucket, ["a"]);

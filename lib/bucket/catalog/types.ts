@@ -195,3 +195,6 @@ export interface ManifestHeader {
   /** Absent before the first complete copy, and in the manifests of older versions. */
   readonly complete?: Completeness;
 }
+
+export const abandons = (header: ManifestHeader | null, number: number): boolean =>
+  header?.abandoned?.some(([first, last]) => first <= number && number <= last) ?? false;

@@ -4,7 +4,7 @@
  */
 import { isEqual } from "../catalog/metadata.ts";
 import type { Catalog, Draft } from "../catalog/catalog.ts";
-import { endOf, keyOf, type PartitionCopy, type PartitionKey, type TopicCopy } from "../catalog/types.ts";
+import { endOf, keyOf, manifestOfPack, type PartitionCopy, type PartitionKey, type TopicCopy } from "../catalog/types.ts";
 import type { Context } from "../context.ts";
 import { StepFailed } from "../errors.ts";
 import type { Logs } from "../logs.ts";
@@ -23,6 +23,11 @@ export function reclaim({ services: { controller } }: Context, draft: Draft, { c
   const own = unlessExpired(catalog, draft.catalog);
   const isDisplaced = isAbandoned(controller.image.bucket!, draft.catalog.header);
   if (own !== null && isDisplaced) withdrawLosses(draft, own);
+  for (const pack of draft.catalog.packs.values()) {
+    // This cluster has uploaded such packs before it has noticed the fence, and still has their records.
+    const isOwnLeftover = pack.unknown === "stray" && manifestOfPack(pack.name) === (own?.header?.number ?? -Infinity) + 1;
+    if (isOwnLeftover) draft.add({ type: "pack", pack: { ...pack, unknown: "leftover" } });
+  }
   for (const topic of own?.topics.values() ?? []) putBack(draft, topic, own!);
   for (const { topicId, name, partitions } of controller.image.topics.values()) {
     for (const { partition } of partitions) {

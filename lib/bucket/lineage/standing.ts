@@ -1,7 +1,7 @@
 /** Compares a manifest with the metadata of this cluster, which announces each of its own manifests first (decision 96). Pure. */
 import type { Uuid } from "../../protocol/mod.ts";
 import type { BucketImage } from "../../state/mod.ts";
-import type { ManifestHeader } from "../catalog/types.ts";
+import { abandons, type ManifestHeader } from "../catalog/types.ts";
 import type { FenceReason } from "../types.ts";
 
 /** The controller that reads the manifest. It has all metadata of earlier terms. */
@@ -24,8 +24,7 @@ export function fenceReasonOf(header: ManifestHeader, { bucket, term, id }: Read
 
 /** Returns whether a takeover has put aside the manifest on which this cluster relies. Later catalogs then have other records. */
 export function isAbandoned({ neededManifest, restoredManifest }: BucketImage, latest: ManifestHeader | null): boolean {
-  const number = Math.max(neededManifest, restoredManifest);
-  return latest?.abandoned?.some(([first, last]) => first <= number && number <= last) ?? false;
+  return abandons(latest, Math.max(neededManifest, restoredManifest));
 }
 
 const DOCTOR = '"barnabas doctor" lists the choices';

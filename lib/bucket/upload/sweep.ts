@@ -3,7 +3,7 @@
  * know is never deleted: the next manifest adds it, and it expires like all others (decision 98).
  */
 import { invariant } from "../../io/mod.ts";
-import { manifestOfPack, type Pack } from "../catalog/types.ts";
+import { abandons, manifestOfPack, type Pack } from "../catalog/types.ts";
 import type { Damage } from "../objects/inspect.ts";
 import { numbersFrom, readManifests } from "../objects/load.ts";
 import type { ManifestLog } from "../objects/manifest_log.ts";
@@ -46,7 +46,7 @@ async function unknownPacks(store: Store, { catalog, lastNumber }: ManifestLog, 
   const intact = new Set<number>();
   for await (const [number, manifest] of readManifests(store, new Set(sizes.map(([name]) => manifestOfPack(name)).filter(isKept)))) {
     // The manifest of a restore has no writer. It may have taken the number of one that was missing.
-    if (manifest?.header.writer !== undefined) intact.add(number);
+    if (manifest?.header.writer !== undefined || abandons(catalog.header, number)) intact.add(number);
   }
   return sizes.map(([name, bytes]): Pack => {
     return { name, bytes, crc: 0, isDamaged: true, unknown: intact.has(manifestOfPack(name)) ? "leftover" : "stray" };

@@ -359,7 +359,7 @@ export class Writer {
     const draft = new Draft(loaded.catalog, io.clock.wall());
     reclaim(this.#context, draft, own);
     const manifests = this.#manifestLog(loaded, term, (number) => announcements.announceTakeover(number));
-    await manifests.writeTakeover(draft, own.catalog?.header!.number ?? reader.bucket!.neededManifest);
+    await manifests.writeTakeover(draft, own.catalog?.header?.number ?? reader.bucket!.neededManifest);
     log("warn", "This cluster has taken the bucket over, and the other one is fenced", { url: store.url, other: loaded.latest?.clusterId });
   }
 

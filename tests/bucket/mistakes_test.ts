@@ -1,6 +1,6 @@
 /** An operator makes a mistake with the bucket, and takes it back. No record may be lost (decision 96). */
 import { expect, spyOn, test } from "bun:test";
-import { cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { IoFailed } from "../../lib/io/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
@@ -323,6 +323,25 @@ test.each([false, true])("the packs of a fenced cluster raise no warning after i
   expect(await afterRounds(intruder)).toMatchObject({ strayObjectCount: Number(isSeen) });
   await takeOver(cluster);
   expect(await afterRounds(cluster)).toMatchObject({ state: "copying", strayObjectCount: 0, lostTopicCount: 0 });
+});
+
+test("a recovery reads past a takeover", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({}, {
+    topics: ["first", "orders"].map((name) => ({ name, partitions: 1, configs: new Map() })),
+  });
+  for (const [topic, ...values] of [["orders", "a", "b", "c"], ["first", "x"]] as const) {
+    await write(cluster, topic, ...values).then(() => copyAll(cluster));
+  }
+  const missing = bucket.files("manifests").at(-2)!;
+  await using intruder = await bucket.restore();
+  destroy(intruder);
+  const count = bucket.files("manifests").length;
+  await takeOver(cluster);
+  destroy(cluster);
+  for (const path of [missing, ...bucket.files("manifests").slice(count + 1)]) rmSync(path);
+  await using copy = await bucket.copy({ "bucket.restore.skip.damaged": "true" });
+  expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c"]);
 });
 
 test("doctor notices that an idle cluster has lost its bucket", async () => {

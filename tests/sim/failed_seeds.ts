@@ -30,6 +30,9 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     750030,
     750160,
     750193,
+    760411,
+    760426,
+    760584,
     760142,
   ],
   tiering: [
@@ -51,6 +54,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     120076,
     720035,
     750008,
+    760340,
     760142,
   ],
   handover: [1000004, 1798583083724],

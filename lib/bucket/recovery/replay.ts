@@ -33,8 +33,8 @@ export class Replay {
   readonly #draft: Draft;
   readonly #copies = new Map<string, Copy>();
   readonly #removedTopics: Set<Uuid>;
-  /** The end of the chunk in the latest change. */
-  #chunkEnd = 0;
+  /** The latest chunk of a manifest, until its anchor. */
+  #lastChunk: { readonly copy: Copy; readonly endOffset: number } | null = null;
 
   constructor(draft: Draft) {
     const { deletions, topics } = draft.catalog;
@@ -123,13 +123,15 @@ export class Replay {
       case "start":
         return moveStart(copy, change.startOffset);
       case "chunk":
-        this.#chunkEnd = change.chunk.endOffset;
+        this.#lastChunk = { copy, endOffset: change.chunk.endOffset };
         return void (this.#draft.catalog.packs.has(change.chunk.pack) && place(copy.chunks, change.chunk));
       case "anchor":
         // An anchor follows the last chunk of a copy. Any records after that come from an attempt that has failed.
         copy.anchor = change.anchor;
-        if (change.anchor === null) return;
-        overwrite(copy.chunks, this.#chunkEnd, Infinity, null);
+        // A takeover also sets the anchors of copies that stay as they are.
+        if (change.anchor === null || this.#lastChunk?.copy !== copy) return;
+        overwrite(copy.chunks, this.#lastChunk.endOffset, Infinity, null);
+        this.#lastChunk = null;
         return void (copy.endsInPack = false);
     }
   }

@@ -24,6 +24,8 @@ const TRANSACTION_SHARE = 1 / 6;
 const REWRITE_SHARE = 1 / 3;
 /** The longest wait for open transactions if no group offsets depend on them. */
 const SHORT_WAIT_MS = 1_000;
+/** Time for replacing the copy of a compacted log. If that takes several rounds, the copy lacks some keys meanwhile (see `accept`). */
+const REPLACEMENT_MS = 600_000;
 
 /** The start of a round, on the monotonic clock and on the wall clock. */
 interface RoundStart {
@@ -309,10 +311,12 @@ export class Round {
       return { topicId, partition, leaderEpoch, ranges, anchor, skipsLost: givenUp.has(topicId), hasOwnPacks };
     });
     // One pack shows whether the store works again.
-    const budgetMs = readBack.hasFailed(leader) ? 0 : fullBudgetMs;
+    const isTrial = readBack.hasFailed(leader);
+    const replacesCopy = work.some(({ log, neededEnd, ranges }) => neededEnd > 0 && ranges.at(-1)!.end > endOf(this.#copyOf(log)));
+    const budgetMs = isTrial ? 0 : Math.max(fullBudgetMs, replacesCopy ? REPLACEMENT_MS : 0);
     const row = await this.#context.call(leader, "upload", { manifestNumber, jobs, budgetMs }, budgetMs + FINISH_MS);
     this.problem ??= row.ok ? row.value.problem && `Node ${leader}: ${row.value.problem}` : row.message;
-    return row.ok ? row.value : null;
+    return row.ok ? { ...row.value, hasBacklog: row.value.hasBacklog && !isTrial } : null;
   }
 
   #accept(stored: readonly Stored[]): void {

@@ -360,6 +360,8 @@ export class Writer {
     reclaim(this.#context, draft, own);
     const manifests = this.#manifestLog(loaded, term, (number) => announcements.announceTakeover(number));
     await manifests.writeTakeover(draft, own.catalog?.header?.number ?? reader.bucket!.neededManifest);
+    // A snapshot follows, because no recovery could tell the records of the two clusters apart without this manifest.
+    this.#hasDamagedManifests = true;
     log("warn", "This cluster has taken the bucket over, and the other one is fenced", { url: store.url, other: loaded.latest?.clusterId });
   }
 

@@ -123,7 +123,9 @@ export class Ledger {
     for (const one of partitions) {
       const mayBeLeftOut = claim === null || one.topic === FRAGILE ||
         this.valuesSince(settingOf(one.topicId, "bucket.enable"), 0).includes("false");
-      const problem = this.strayRecord(one) ?? (mayBeLeftOut ? null : this.missingRecord(one, keyOf(one), claim));
+      // Records may have been deleted before their upload. The manifest that has noted this can be among the lost ones.
+      const start = Math.max(one.start, this.highestStarts.get(keyOf(one)) ?? 0);
+      const problem = this.strayRecord(one) ?? (mayBeLeftOut ? null : this.missingRecord({ ...one, start }, keyOf(one), claim));
       if (problem !== null) return `${one.topic}-${one.partition} (${one.start} to ${one.end}) ${problem}`;
     }
     return null;

@@ -6,6 +6,7 @@
  */
 import { BucketUnusable, readCatalog } from "../../bucket/mod.ts";
 import type { Io } from "../../io/mod.ts";
+import { baseOffsetOf, forEachBatch, lastOffsetOf } from "../../protocol/mod.ts";
 import { isTiered, type TopicImage } from "../../state/mod.ts";
 import { PageCacheDisk } from "../disk/disk.ts";
 import { FIRST_WALL_MS, Machine } from "../machine.ts";
@@ -134,8 +135,9 @@ export class TierChecks {
     for (const record of ledger.recordsOf(key).filter(({ place }) => place.offset >= start)) {
       const { id, place: { offset } } = record;
       const chunk = chunks.find(({ baseOffset, endOffset }) => baseOffset <= offset && offset < endOffset);
-      const bytes = chunk && objects.get(`packs/${chunk.pack}`)?.subarray(chunk.position, chunk.position + chunk.bytes);
-      if (bytes !== undefined && Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(id)) {
+      const bytes = chunk &&
+        objects.get(`packs/${chunk.pack}`)?.subarray(chunk.position, chunk.position + chunk.bytes - (chunk.trailerBytes ?? 0));
+      if (bytes !== undefined && hasAt(bytes, offset, id)) {
         // A rescue can lose a commit before its upload. The records are then uploaded as aborted ones.
         if (this.#site.isRescued && record.isTransactional) continue;
         // A replica that has compacted more of its log may still replace the chunk.
@@ -144,4 +146,14 @@ export class TierChecks {
     }
     return null;
   }
+}
+
+/** The same id can be at another offset, if its producer has repeated a request. */
+function hasAt(batches: Uint8Array, offset: number, id: string): boolean {
+  let isFound = false;
+  forEachBatch(batches, (at, size) => {
+    const hasOffset = baseOffsetOf(batches, at) <= offset && offset <= lastOffsetOf(batches, at);
+    isFound ||= hasOffset && Buffer.from(batches.buffer, batches.byteOffset + at, size).includes(id);
+  });
+  return isFound;
 }

@@ -55,6 +55,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     720035,
     750008,
     760340,
+    760471,
     760142,
   ],
   handover: [1000004, 1798583083724],

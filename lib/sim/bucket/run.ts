@@ -412,8 +412,13 @@ export class BucketRun {
     for (let count = this.#draws.below(1 + countMax); count > 0; count--) this.#damage(["packs/", "manifests/"]);
     if (this.#draws.chance(0.3)) this.#until("A restart", site.nodes.restart(["stop", "kill"]));
     this.#readCopied(site);
-    this.#call(site, "verify", (bucket, deadline) => bucket.verify(deadline));
-    this.#poll(site, "The verification", ({ verification }) => verification?.state === "done");
+    const verify = () => this.#call(site, "verify", (bucket, deadline) => bucket.verify(deadline));
+    verify();
+    this.#poll(site, "The verification", ({ verification }) => {
+      // A lost packet can cause an election, which ends a verification.
+      if (verification === null || verification.failure?.endsWith("Verify again")) verify();
+      return verification?.state === "done";
+    });
     this.#shared.count("damageFound", this.#status(site).verification!.damagedCount);
     this.#poll(site, "The repair", ({ health }) => health.damagedObjectCount === 0);
   }

@@ -388,7 +388,12 @@ export class BucketRun {
   #readCopied(site: Site): Content {
     for (let before = this.#read(site);;) {
       const { now } = this.#world;
-      this.#until("The copy", () => site.claim > now, () => site.buckets.map(({ health }) => JSON.stringify(health)).join());
+      const isCopied = () => {
+        // A restored cluster that misses all its own manifests cannot tell whose bucket it has, and asks for them.
+        if (site.buckets.some(({ health }) => health.fenceReason === "foreign")) this.#store.mend();
+        return site.claim > now;
+      };
+      this.#until("The copy", isCopied, () => site.buckets.map(({ health }) => JSON.stringify(health)).join());
       const after = this.#read(site);
       if (before.partitions.length === after.partitions.length && differenceOf(before, after) === null) return after;
       before = after;

@@ -225,7 +225,8 @@ test("config unset finds the retention that Kafka takes from log.retention.hours
   );
   expect(await cli(asAdmin, "acl", "add", "owner", "topic/kept", "--operation", "all")).toMatchObject({ code: 0 });
   await eventually({ code: 0, out: "first\n" }, asOwner, "consume", "kept");
-  expect(await cli(asOwner, "config", "unset", "topic/kept", "retention.ms")).toMatchObject(asks("the retention of the brokers"));
+  const error = expect.stringContaining("this can delete records by the defaults of node 1, which cannot be read");
+  expect(await cli(asOwner, "config", "unset", "topic/kept", "retention.ms")).toMatchObject({ code: 64, error });
 
   expect(await cli(asAdmin, "config", "set", "broker", "log.retention.ms=3h")).toMatchObject({ code: 0 });
   await eventually({ out: expect.stringContaining("10800000") }, asAdmin, "config", "get", "topic/inheriting", "retention.ms", "--json");

@@ -125,7 +125,7 @@ export interface Verification {
   readonly damagedCount: number;
   /** The first 100 damaged or missing objects. */
   readonly damaged: readonly { readonly key: string; readonly problem: string }[];
-  /** What a restore with `bucket.restore.skip.damaged` finds despite damaged manifests, and what it loses. Only without a cluster. */
+  /** Messages about the data that `bucket.restore.skip.damaged` would recover or lose. Set only if no cluster runs the check. */
   readonly notes?: readonly string[];
 }
 

@@ -12,7 +12,7 @@ import { addExisting, keptEndOf, restartCopy } from "../upload/plan.ts";
 import { unlessExpired } from "./own_catalog.ts";
 import { isAbandoned } from "./standing.ts";
 
-/** What this cluster knows of its copy: the catalog after its last manifest, unless that is gone, and its logs. */
+/** The logs of this cluster, and the catalog after its last manifest. The catalog is null if that manifest is gone. */
 export interface OwnState {
   readonly catalog: Catalog | null;
   readonly logs: Logs;

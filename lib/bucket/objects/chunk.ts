@@ -37,7 +37,7 @@ export interface Block {
   crc: number;
 }
 
-/** What a recovery must know of a chunk whose manifest is missing. */
+/** Describes a chunk, so that it can be recovered without its manifest. */
 export interface ChunkOrigin extends Pick<Chunk, "baseOffset" | "endOffset" | "cleanedTo" | "purgeOffset"> {
   /** The log start. */
   readonly startOffset: number;

@@ -14,7 +14,7 @@ const NOTES_MAX = 100;
 
 /** `catalog` has all that could be found. `damaged` stays set, so the next manifest is a snapshot. */
 export interface Recovered extends Loaded {
-  /** What was found and what is lost, in sentences for the operator. Empty if no manifest is missing. */
+  /** Messages for the operator about recovered and lost data. Empty if no manifest is missing. */
   readonly notes: readonly string[];
 }
 

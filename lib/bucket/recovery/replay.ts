@@ -28,7 +28,7 @@ type Copy = PartitionKey & { -readonly [Field in keyof PartitionCopy]: Partition
 };
 
 export class Replay {
-  /** What could not be recovered, in sentences for the operator. */
+  /** Messages for the operator about lost data. */
   readonly losses: string[] = [];
   readonly #draft: Draft;
   readonly #copies = new Map<string, Copy>();

@@ -26,7 +26,7 @@ export async function look({ store }: Context, number: number): Promise<number |
 
 /** It belongs to one loaded catalog. */
 export class ReadBack {
-  /** What the current round could not read, with advice. */
+  /** The first read error of the current round, with advice. */
   problem: string | null = null;
   readonly #context: Context;
   readonly #onDamage: (damage: Damage) => void;
@@ -69,7 +69,7 @@ export class ReadBack {
       activeBrokers(context).map(async (node) => {
         const { brokerEpoch } = image.brokers.get(node)!;
         if (node === nodeId || this.#seenIn.get(node) === brokerEpoch) return;
-        // A node that cannot read the bucket is asked again. Its uploads report the cause.
+        // If the call fails, the next round repeats it. The uploads of that node report the error.
         const row = await context.call(node, "look", { number: header.number }, STEP_MS);
         if (row.ok && row.value === header.atMs) this.#seenIn.set(node, brokerEpoch);
         else if (row.ok) strangers.push(node);

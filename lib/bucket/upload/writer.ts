@@ -85,7 +85,7 @@ export class Writer {
   /** Number of rounds for which an operator's wish to take the bucket over still applies. */
   #takeoverRounds = 0;
   #failures = 0;
-  /** What the next manifest notes of packs: whether each is damaged. */
+  /** Whether each checked pack is damaged, by its name. The next manifest records this. */
   readonly #checkedPacks = new Map<string, boolean>();
   #hasDamagedManifests = false;
   /** The topics whose loss an operator has confirmed, each with the manifest before that loss. */

@@ -17,7 +17,12 @@ test("watchStall() ends a process with an endless loop, and names the operation"
   expect(found).toEqual({ said: "Seed 7 does not end\n", how: "SIGKILL" });
 });
 
+const WAITS = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 900);";
+
 test("watchStall() does not affect an idle process, and does not keep it alive", async () => {
-  const waits = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);";
-  expect(await ended(`watch.begins("the first"); watch.ends(); ${waits}`)).toEqual({ said: "", how: 0 });
+  expect(await ended(`watch.begins("the first"); watch.ends(); ${WAITS}`)).toEqual({ said: "", how: 0 });
+});
+
+test("watchStall() does not count the time in which an operation gets no processor", async () => {
+  expect(await ended(`watch.begins("Seed 7 does not end"); ${WAITS} watch.ends();`)).toEqual({ said: "", how: 0 });
 });

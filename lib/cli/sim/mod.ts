@@ -24,7 +24,7 @@ import { simulationRequest, type TierLoaders, tiersNamed } from "./request.ts";
 
 /** Maximum number of failures to shrink. Duplicates of a failure are not shrunk and do not count. */
 const SHRUNK_MAX = 5;
-/** Time after which a run counts as an endless loop. Runs normally take seconds. */
+/** Processor time after which a run counts as an endless loop. Runs normally take seconds. */
 const ENDLESS_MS = 120_000;
 /** Maximum number of script files for one seed. The second file gets the suffix `-2`, and so on. */
 const NAMES_MAX = 100;

@@ -68,8 +68,8 @@ export interface HostProcess {
   onTerminalClosed(stop: () => void): void;
   /** Calls `report` for each uncaught error. These are bugs. */
   onUncaught(report: (error: unknown) => void): void;
-  /** Starts a watchdog thread that kills the process if a watched operation takes longer than `afterMs`, even if the main thread hangs. */
-  watchStall(afterMs: number): Promise<StallWatch>;
+  /** Starts a watchdog thread that kills the process if a watched operation uses `limitMs` of processor time. */
+  watchStall(limitMs: number): Promise<StallWatch>;
   exit(code: number): never;
 }
 
@@ -142,7 +142,7 @@ export const hostProcess: HostProcess = {
     process.on("uncaughtException", report);
     process.on("unhandledRejection", report);
   },
-  watchStall: async (afterMs) => (await import("./stall_watch.ts")).watchStall(afterMs),
+  watchStall: async (limitMs) => (await import("./stall_watch.ts")).watchStall(limitMs),
   exit: (code) => process.exit(code),
 };
 

@@ -1,8 +1,8 @@
 /**
  * Kills the process if the main thread hangs, for example in an endless loop.
  *
- * A watchdog thread wakes up at intervals and checks whether the main thread has made progress. The timeout is a number of failed checks,
- * not a duration. A suspended machine runs no checks, so a suspension is not mistaken for a hang.
+ * A watchdog thread wakes up at intervals and checks whether the main thread has made progress. The limit counts the processor time of the
+ * process. So a suspended machine, or one that is busy with other processes, is not mistaken for a hang.
  */
 import { Worker } from "node:worker_threads";
 
@@ -13,8 +13,8 @@ export interface StallWatch {
   ends(): void;
 }
 
-/** The main thread counts as hung after the watchdog has seen no progress this many times in a row. */
-const CHECKS_UNTIL_HUNG = 20;
+/** Number of times that the watchdog wakes up within the limit. */
+const CHECKS_IN_LIMIT = 20;
 const TEXT_BYTES = 400;
 /**
  * Indexes into the integer array that the main thread shares with the watchdog thread:
@@ -28,26 +28,28 @@ const TEXT_BYTES = 400;
 const [BEGUN, RUNS, LENGTH, WAITED_FOR, NUMBERS] = [0, 1, 2, 3, 4];
 
 const THREAD = `
-const { workerData: { shared, everyMs } } = require("node:worker_threads");
+const { workerData: { shared, limitMs } } = require("node:worker_threads");
 const { writeSync } = require("node:fs");
 const numbers = new Int32Array(shared, 0, ${NUMBERS});
-for (let last = -1, still = 0;;) {
-  Atomics.wait(numbers, ${WAITED_FOR}, 0, everyMs);
+for (let last = -1, usageAtProgress;;) {
+  Atomics.wait(numbers, ${WAITED_FOR}, 0, limitMs / ${CHECKS_IN_LIMIT});
   const begun = Atomics.load(numbers, ${BEGUN});
-  still = begun === last && Atomics.load(numbers, ${RUNS}) === 1 ? still + 1 : 0;
+  const isSameOperation = begun === last && Atomics.load(numbers, ${RUNS}) === 1;
+  if (!isSameOperation) usageAtProgress = process.cpuUsage();
   last = begun;
-  if (still < ${CHECKS_UNTIL_HUNG}) continue;
+  const { user, system } = process.cpuUsage(usageAtProgress);
+  if ((user + system) / 1000 < limitMs) continue;
   const text = new Uint8Array(shared, ${NUMBERS * 4}, Atomics.load(numbers, ${LENGTH}));
   writeSync(2, Buffer.concat([text, Buffer.from("\\n")]));
   process.kill(process.pid, "SIGKILL");
 }`;
 
-/** Starts a watchdog thread that kills the process if an operation on the main thread runs longer than `afterMs`. */
-export function watchStall(afterMs: number): StallWatch {
+/** Starts a watchdog thread that kills the process if an operation on the main thread uses `limitMs` of processor time. */
+export function watchStall(limitMs: number): StallWatch {
   const shared = new SharedArrayBuffer(NUMBERS * 4 + TEXT_BYTES);
   const numbers = new Int32Array(shared, 0, NUMBERS);
   const text = new Uint8Array(shared, NUMBERS * 4, TEXT_BYTES);
-  const thread = new Worker(THREAD, { eval: true, workerData: { shared, everyMs: afterMs / CHECKS_UNTIL_HUNG } });
+  const thread = new Worker(THREAD, { eval: true, workerData: { shared, limitMs } });
   thread.unref();
   return {
     begins(what) {

@@ -3,6 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { openCluster } from "../../lib/client/mod.ts";
 import { createBackup, Mirror, restoreBackup } from "../../lib/transfer/mod.ts";
 import { Admin } from "../../mod.ts";
+import { runWith } from "../cli/fake.ts";
 import { io } from "../client/setup.ts";
 import { openTransaction } from "../support/open_transaction.ts";
 import { ALL, at, directories, produce, startBroker, task } from "./support.ts";
@@ -43,6 +44,18 @@ test("a backup waits for the transaction that hides a result, but not for a late
   expect(await backup).toMatchObject({ isComplete: true, recordCount: 7 });
   await restoreBackup(task(directory), target.cluster, ALL);
   expect(await target.position()).toBe(1);
+});
+
+test("the command says that a backup waits, also without a terminal", async () => {
+  await using source = await start(["jobs", "results"]);
+  await using open = await openTransaction(source.broker, "results");
+  await source.finish(1);
+  const note = Promise.withResolvers<string>();
+  const env = { BARNABAS_BOOTSTRAP: source.broker.bootstrapServers };
+  const backup = runWith({ isReal: true, env, onError: note.resolve }, "backup", newDirectory());
+  expect(await note.promise).toStartWith("Waiting up to 15 minutes for open transactions");
+  await open.commit();
+  expect(await backup).toMatchObject({ code: 0 });
 });
 
 test("if a transaction outlasts the wait, the groups of a backup start at the beginning", async () => {

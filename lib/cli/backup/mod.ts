@@ -134,6 +134,8 @@ function explained(error: unknown): never {
   throw error instanceof TransferFailed || error instanceof IoFailed ? new CommandFailed(error.message) : error;
 }
 
+const WAITING = 'Waiting up to 15 minutes for open transactions. "barnabas transaction list" shows them';
+
 /** Runs a task with a progress line, and prints its result. Ctrl-C may end the process at any point. */
 async function runTask(context: Context, directory: string, verb: string, run: (task: BackupTask) => Promise<BackupResult>) {
   const { io, host, out, common } = context;
@@ -141,6 +143,7 @@ async function runTask(context: Context, directory: string, verb: string, run: (
   const onProgress = (now: TransferProgress): void => {
     if (shown?.last.phase !== now.phase) {
       shown?.line.end();
+      if (now.phase === "waiting for transactions") out.note(WAITING);
       const what = now.phase[0]!.toUpperCase() + now.phase.slice(1);
       shown = { line: new Progress(host, io.clock, { isQuiet: common.quiet, what, total: now.total }), last: now };
     }

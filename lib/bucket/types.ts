@@ -84,7 +84,7 @@ export interface Deletion {
   /**
    * - `topic`: the topic was deleted.
    * - `records`: DeleteRecords, retention or compaction has removed records.
-   * - `lost`: the topic or its records have disappeared without a deletion, for example with a disk.
+   * - `lost`: the topic or its records have disappeared without a deletion, for example with a disk, or by a clock in the future.
    */
   readonly kind: "topic" | "records" | "lost";
   /** Time of the latest such event. */

@@ -26,7 +26,8 @@ import {
 import { cli, output, replicaOn, startTiered, writeToBucket } from "./tiered_topic.ts";
 
 const newBucket = useBuckets();
-const DAY_MS = 86_400_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 const ADMIN = { "admin.listener": "127.0.0.1:0" };
 const withOrders = { topics: [{ name: "orders", partitions: 1, configs: new Map() }] };
 
@@ -400,6 +401,52 @@ test.each([-2 * DAY_MS, 2 * DAY_MS])("a clock that is wrong by %d ms for a momen
   }
   await restoreTopic(cluster, { topic: "orders", as: "orders" });
   expect(await read(cluster, "orders")).toEqual(["0:a"]);
+});
+
+/** Restarts the node with another clock, and lets its retention work. */
+async function restartWithClock(cluster: TestCluster, aheadMs: number): Promise<void> {
+  await restart(cluster, () => cluster.setClockAhead(1, aheadMs));
+  await passHours(cluster, 1);
+  await afterRounds(cluster);
+}
+
+test("records that a clock in the future has let expire are reported, and stay until a confirmation", async () => {
+  await using cluster = await startTiered(newBucket(), ["a"]);
+  await restartWithClock(cluster, 365 * DAY_MS);
+  expect(replicaOn(cluster, 1).logStartOffset).toBe(1);
+  await restartWithClock(cluster, 2 * HOUR_MS);
+  expect((await cli(cluster, "doctor")).out).toContain("that the cluster has lost without a deletion");
+
+  await passHours(cluster, 30);
+  await restoreTopic(cluster, { topic: "orders", as: "restored" });
+  expect(await read(cluster, "restored")).toEqual(["0:a"]);
+  await output(cluster, "bucket confirm --yes");
+  expect(await afterRounds(cluster)).toMatchObject({ lostTopicCount: 0 });
+});
+
+test("a clock in the past does not make a deletion look like a loss", async () => {
+  await using cluster = await startTiered(newBucket(), ["a"]);
+  await using admin = await adminOf(cluster);
+  await passHours(cluster, 6);
+  expect(await admin.deleteRecords([{ topic: "orders", partition: 0, offset: 1 }])).toMatchObject([{ ok: true }]);
+  await copyAll(cluster);
+  await restartWithClock(cluster, 2 * HOUR_MS);
+  expect((await statusOf(cluster)).contents!.deletions).toMatchObject([{ topic: "orders", kind: "records" }]);
+});
+
+test("records that were deleted while the clock was in the future leave the bucket in time", async () => {
+  const bucket = newBucket();
+  await using cluster = await bucket.start({ "log.retention.ms": "-1" }, withOrders);
+  await using admin = await adminOf(cluster);
+  await admin.createTopics([{ name: "private", partitions: 1 }]);
+  await Promise.all([write(cluster, "orders", "a"), write(cluster, "private", "secret")]);
+  await copyAll(cluster);
+  cluster.setClockAhead(1, 365 * DAY_MS);
+  await admin.deleteTopics(["private"]);
+  await copyAll(cluster);
+  cluster.setClockAhead(1, 0);
+  await passHours(cluster, 31);
+  expect([bucket.has("secret"), await read(cluster, "orders")]).toEqual([false, ["0:a"]]);
 });
 
 test("deleted records expire in an idle cluster that restarts every few hours", async () => {

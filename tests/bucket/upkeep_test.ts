@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { callUntil } from "../../lib/broker/mod.ts";
 import { Producer } from "../../lib/connect.ts";
-import { DeadlineExceeded } from "../../lib/io/mod.ts";
+import { DeadlineExceeded, IoFailed } from "../../lib/io/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
 import {
   adminOf,
@@ -189,6 +189,27 @@ test.each([[["x"]], [["x", "y"]], [["x", "y", "z"]]])(
     expect(bucket.has("lost")).toBe(false);
   },
 );
+
+test("a copy that begins anew is not called complete until it has the records again", async () => {
+  await using cluster = await newBucket().start({}, { nodes: 3 });
+  await using admin = await adminOf(cluster);
+  const node = cluster.ids.find((id) => id !== cluster.controllerId)!;
+  await admin.createTopics([{ name: "orders", assignments: new Map([[0, [node]]]) }]);
+  await write(cluster, "orders", "lost a", "lost b");
+  await copyAll(cluster);
+  {
+    using _ = spyOn(DirectoryStore.prototype, "put").mockRejectedValue(new IoFailed("write", "packs", "EIO"));
+    cluster.kill(node);
+    cluster.replaceDisk(node);
+    await cluster.start(node);
+    await admin.electLeaders([{ topic: "orders", partition: 0 }], { isUnclean: true });
+    await write(cluster, "orders", "x");
+    for (let count = 0; count < 2; count++) await round(cluster);
+    expect(await statusOf(cluster)).toMatchObject({ health: { lostTopicCount: 1 }, contents: { completeAtMs: null } });
+  }
+  await copyAll(cluster);
+  expect((await statusOf(cluster)).contents!.completeAtMs).toBeNumber();
+});
 
 test("small chunks are merged", async () => {
   const bucket = newBucket();

@@ -237,7 +237,8 @@ export class Draft {
   readonly changes: Change[] = [];
   readonly #noted = new Set<string>();
 
-  constructor(readonly catalog: Catalog, readonly nowMs: number) {}
+  /** @param expiryMs the result of `expiryTime`, or 0. */
+  constructor(readonly catalog: Catalog, readonly nowMs: number, readonly expiryMs = 0) {}
 
   add(change: Change): void {
     this.catalog.apply(change);
@@ -248,7 +249,8 @@ export class Draft {
   noteDeletion(metadata: TopicMetadata, kind: StoredDeletion["kind"]): void {
     const manifestNumber = this.catalog.header?.number ?? 0;
     const key = `${metadata.topicId} ${kind}`;
-    if (!this.#noted.has(key)) this.add({ type: "deletion", deletion: { metadata, kind, atMs: this.nowMs, manifestNumber } });
+    const expiry = kind === "records" && this.expiryMs > 0 ? { expiryMs: this.expiryMs } : {};
+    if (!this.#noted.has(key)) this.add({ type: "deletion", deletion: { metadata, kind, atMs: this.nowMs, manifestNumber, ...expiry } });
     this.#noted.add(key);
   }
 }

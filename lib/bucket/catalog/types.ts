@@ -136,6 +136,8 @@ export interface StoredDeletion extends Pick<Deletion, "kind" | "atMs"> {
   readonly metadata: TopicMetadata;
   /** The last manifest before the deletion. */
   readonly manifestNumber: number;
+  /** For the kind `records`: the time that retention used in that round. Absent if it was not known. */
+  readonly expiryMs?: number;
 }
 
 export type Change =

@@ -70,7 +70,9 @@ export class ManifestLog {
   }
 
   /** Call this before the `write` of each round. @param complete null if the copy has not become more complete. */
-  noteRound(complete: Completeness | null): void {
+  noteRound({ changes }: Draft, complete: Completeness | null): void {
+    // A copy that begins anew lacks the earlier records too.
+    if (changes.some(({ type }) => type === "reset")) this.#complete = undefined;
     this.#complete = complete ?? (this.#complete && { ...this.#complete, isCurrent: false });
   }
 

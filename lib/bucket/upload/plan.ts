@@ -238,6 +238,8 @@ function acceptedCount(copy: PartitionCopy, uploaded: readonly Chunk[], neededEn
 /** Returns the packs that are damaged, or have been wasteful for `delayMs`. */
 export function duePacks({ packs }: Catalog, nowMs: number, delayMs: number): ReadonlySet<string> {
   const inUse = [...packs.values()].filter(({ retiredIn }) => retiredIn === undefined);
-  const due = inUse.filter(({ isDamaged, wastefulSinceMs = Infinity }) => isDamaged || wastefulSinceMs + delayMs <= nowMs);
+  // A time in the future comes from a wrong clock, and must not keep deleted records.
+  const hasWaited = (sinceMs: number | undefined) => sinceMs !== undefined && Math.abs(nowMs - sinceMs) >= delayMs;
+  const due = inUse.filter(({ isDamaged, wastefulSinceMs }) => isDamaged || hasWaited(wastefulSinceMs));
   return new Set(due.map(({ name }) => name));
 }

@@ -1,5 +1,5 @@
 /** Keeps the bucket up to date while this node is the controller. It is the only writer of manifests, and the only one that deletes objects. */
-import { invariant } from "../../io/mod.ts";
+import { expiryTime, invariant } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
 import { type BucketImage, hasTieredPartitions, refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { Catalog, Draft } from "../catalog/catalog.ts";
@@ -28,6 +28,7 @@ import type { FenceReason } from "../types.ts";
 import { ReadBack } from "./read_back.ts";
 import { Round, RoundMemory } from "./round.ts";
 import { compareObjects, deleteExpired } from "./sweep.ts";
+import { noteEarlyExpiry } from "./wrong_clock.ts";
 
 /**
  * The part of `bucket.undo.ms` for which each of three steps may wait: the replacement of a wasteful pack, the next snapshot, and the
@@ -394,7 +395,8 @@ export class Writer {
     const startedAt = io.clock.mono();
     // After this, the metadata is at least as new as in all earlier manifests.
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
-    const draft = new Draft(catalog, io.clock.wall());
+    const draft = new Draft(catalog, io.clock.wall(), expiryTime(io.clock));
+    keepEarlyExpired(draft, manifests.runMs);
     const [checked, confirmed] = [[...this.#checkedPacks], [...this.#confirmed]];
     const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
     markDamaged(draft, checked);
@@ -424,7 +426,7 @@ export class Writer {
     const start = await round.run().finally(() => this.#lacking = lacking);
     if (this.#expire(draft, manifests.runMs)) session.sweepsAt = startedAt;
     if (this.#context.isClosed) throw new StepFailed("The node has stopped");
-    manifests.noteRound(start && { atMs: start.atMs, isCurrent: start.at === startedAt });
+    manifests.noteRound(draft, start && { atMs: start.atMs, isCurrent: start.at === startedAt });
     await manifests.write(draft);
     if (round.tiered.length > 0) await readBack.ofManifests(catalog.header!);
     this.#completeAt = start?.at ?? this.#completeAt;
@@ -529,6 +531,15 @@ function markDamaged(draft: Draft, checked: readonly (readonly [name: string, is
     const event = pack.retiredIn === undefined ? "Its records are uploaded again" : "Some deletions can no longer be undone";
     if (isDamaged) log("warn", `An object in the bucket is damaged or missing. ${event}`, { key: packKey(name) });
     draft.add({ type: "pack", pack: { ...pack, ...isDamaged && { isDamaged } } });
+  }
+}
+
+function keepEarlyExpired(draft: Draft, nowRunMs: number): void {
+  for (const topic of noteEarlyExpiry(draft, nowRunMs)) {
+    log("warn", "Records were deleted while the clock was ahead, maybe too early. They count as lost, and stay in the bucket", {
+      topic,
+      fix: '"barnabas bucket status" shows how to restore them',
+    });
   }
 }
 

@@ -19,6 +19,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   transfer: [44, 1798550524078, 1798553810023, 1798554582960],
   bucket: [
     92,
+    7100012,
     1798642558433,
     1798642558581,
     1798642559075,

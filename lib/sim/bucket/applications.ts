@@ -191,7 +191,7 @@ export function transact(client: Client, site: Site, index: number): Promise<nev
 }
 
 /** Accepts the records of a topic as a member of the share group. */
-export async function work(client: Client): Promise<never> {
+export async function work(client: Client, { ledger }: Site): Promise<never> {
   const admin = openAdmin(client.io, optionsOf(client));
   const changes = [{ name: "share.auto.offset.reset", operation: "set", value: "earliest" } as const];
   await unlessFailed(admin.alterConfigs([{ resource: { type: "group", name: SHARE_GROUP }, changes }]));
@@ -199,7 +199,12 @@ export async function work(client: Client): Promise<never> {
     await using consumer = openShareConsumer(client.io, { ...optionsOf(client), groupId: SHARE_GROUP });
     consumer.subscribe([EVENTS]);
     for (;;) {
-      await Promise.all((await consumer.poll(500)).map((record) => consumer.acknowledge(record)));
+      const jobs = await consumer.poll(500);
+      for (const { topic, partition, offset } of jobs) {
+        const position = `${offsetOf(SHARE_GROUP, topic, partition)} ${offset + 1}`;
+        if (!ledger.commits.has(position)) ledger.commits.set(position, client.world.now);
+      }
+      await Promise.all(jobs.map((job) => consumer.acknowledge(job)));
       await client.sleep(4 * knob(client.context, "pauseMs"));
     }
   });

@@ -34,6 +34,10 @@ export function raise(offsets: Map<string, number>, key: string, offset: number)
   offsets.set(key, Math.max(offsets.get(key) ?? 0, offset));
 }
 
+/** Returns the partition to which the subject of a position refers. */
+const partitionIn = ({ partitions }: Content, subject: string): PartitionContent | undefined =>
+  partitions.find(({ topic, partition }) => subject.endsWith(` in ${topic}-${partition}`));
+
 export class Ledger {
   readonly records = new Map<string, SentRecord>();
   /** The highest log start that a replica has had, by partition. */
@@ -45,7 +49,10 @@ export class Ledger {
   readonly tiered = new Set<SentRecord>();
   /** The confirmed DeleteRecords requests. */
   readonly deletions: { readonly key: string; readonly offset: number; readonly ackedAt: number }[] = [];
-  /** The time at which each position was sent, by its metadata. All records that were acknowledged before count as its results. */
+  /**
+   * The time at which each position was first sent. All records that were acknowledged before count as its results. The key is its
+   * metadata. The positions of a share group have none, so their key is the subject and the offset.
+   */
   readonly commits = new Map<string, number>();
   /** The records in the transaction of a position, by its metadata. */
   readonly results = new Map<string, readonly SentRecord[]>();
@@ -131,9 +138,9 @@ export class Ledger {
     return null;
   }
 
-  #problemOfFact({ facts, partitions }: Content, subject: string, claim: number): string | null {
-    const found = facts.get(subject);
-    const end = partitions.find(({ topic, partition }) => subject.endsWith(` in ${topic}-${partition}`))?.end;
+  #problemOfFact(content: Content, subject: string, claim: number): string | null {
+    const found = content.facts.get(subject);
+    const end = partitionIn(content, subject)?.end;
     const clamp = (value: string | undefined) =>
       end === undefined ? value : value?.replace(/^\d+/, (offset) => String(Math.min(Number(offset), end)));
     if (found !== clamp(found)) return `the ${subject} is ${found}, beyond the end ${end}`;
@@ -150,13 +157,15 @@ export class Ledger {
   }
 
   /** Describes a result that the restore lacks, although a restored position has passed its input. */
-  #skippedWork({ facts }: Content, one: PartitionContent): string | null {
+  #skippedWork(content: Content, one: PartitionContent): string | null {
     const wasLeftOut = this.valuesSince(settingOf(one.topicId, "bucket.enable"), 0).includes("false");
     if (wasLeftOut || one.topic === FRAGILE) return null;
     const lacking = this.recordsOf(keyOf(one)).filter(({ place }) => place.offset >= one.end && place.ackedAt >= 0);
-    for (const [subject, value] of facts) {
-      const metadata = value.split(" ")[1] ?? "";
-      const sentAt = this.commits.get(metadata) ?? -Infinity;
+    for (const [subject, value] of content.facts) {
+      const [offset, metadata = ""] = value.split(" ");
+      // A share group also advances to the log start, without any work.
+      const followsStart = Number(offset) <= (partitionIn(content, subject)?.start ?? Infinity);
+      const sentAt = this.commits.get(metadata) ?? (followsStart ? undefined : this.commits.get(`${subject} ${offset}`)) ?? -Infinity;
       const result = lacking.find((record) => record.place.ackedAt <= sentAt || this.results.get(metadata)?.includes(record));
       if (result !== undefined) return `lacks ${result.id} at offset ${result.place.offset}, but the later ${subject} is ${value}`;
     }

@@ -5,7 +5,7 @@
  * 3. The cluster is destroyed, or keeps running and must be fenced. A new cluster restores the bucket, and is compared with the old one.
  * 4. In half of the runs, the same happens to the new cluster.
  */
-import type { Bucket, BucketStatus } from "../../bucket/mod.ts";
+import { type Bucket, type BucketStatus, CLOCK_ERROR_MS } from "../../bucket/mod.ts";
 import { KafkaError, openProducer } from "../../client/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { Row } from "../../state/mod.ts";
@@ -95,6 +95,11 @@ export class BucketRun {
   get #hasTiers(): boolean {
     return this.#plan.tier === "tiering";
   }
+  /** Whether a clock may go back so far that the deletions before that count as losses. */
+  get #isClockSetBack(): boolean {
+    const backMs = this.#plan.faults.reduce((sum, fault) => sum + (fault.kind === "wallJump" ? Math.max(0, -fault.deltaMs) : 0), 0);
+    return backMs > CLOCK_ERROR_MS;
+  }
   get #lagMs(): number {
     return this.#plan.knobs["bucket.lag.ms"]!;
   }
@@ -159,7 +164,7 @@ export class BucketRun {
       await createTopics(client, site);
       start("producer", 2, (client, index) => produce(client, site, index === 0 ? "plain" : "idempotent"));
       start("transactor", this.#knob("transactors"), (client, index) => transact(client, site, index));
-      start("worker", this.#knob("workers"), work);
+      start("worker", this.#knob("workers"), (client) => work(client, site));
       start("administrator", 1, (client) => administer(client, site));
       start("operator", this.#hasDamage ? 0 : this.#knob("operators"), (client) => makeMistakes(client, site, undos));
       start("switcher", this.#hasTiers ? 1 : 0, switchTiering);
@@ -359,10 +364,12 @@ export class BucketRun {
     const undoMs = this.#plan.knobs["bucket.undo.ms"]!;
     if (undoMs < LONG_UNDO_MS && this.#is("hasExactClocks")) content = this.#checkExpiry(site, content, undoMs);
     // The records that a salvage has skipped count as lost.
-    const mayHaveLost = this.#is("fragileReplicas") || this.#is("salvages");
+    const mayHaveLost = this.#is("fragileReplicas") || this.#is("salvages") || this.#isClockSetBack;
     if (!mayHaveLost && this.#status(site).health.lostTopicCount > 0) throw new Violation("lost records: a false alarm");
-    if (undoMs === LONG_UNDO_MS) this.#awaitIdleness(site);
-    return content;
+    if (undoMs < LONG_UNDO_MS) return content;
+    this.#awaitIdleness(site);
+    // The last request of a stopped client may have taken effect meanwhile, after a delay between the nodes.
+    return this.#readCopied(site);
   }
 
   #awaitRetention(site: Site): void {

@@ -1,10 +1,13 @@
 /** An operator makes a mistake with the bucket, and takes it back. No record may be lost (decision 96). */
 import { expect, spyOn, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { IoFailed } from "../../lib/io/mod.ts";
+import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
-import type { TestCluster } from "../support/cluster.ts";
+import { rescue } from "../../lib/node/mod.ts";
+import { runWith } from "../cli/fake.ts";
+import { DIRECTORY, type TestCluster } from "../support/cluster.ts";
 import { copyFolder } from "../support/files.ts";
 import {
   adminOf,
@@ -14,6 +17,7 @@ import {
   destroy,
   passHours,
   read,
+  remove,
   restoreTopic,
   round,
   statusOf,
@@ -22,6 +26,7 @@ import {
   useBuckets,
   valueOf,
   write,
+  writeRounds,
 } from "./clusters.ts";
 import { cli, output, replicaOn, startTiered, writeToBucket } from "./tiered_topic.ts";
 
@@ -149,6 +154,105 @@ test("no record leaves the disk for an unfinished copy behind the usual URL", as
   await restart(cluster, () => swap(bucket, half));
   await writeToBucket(cluster, "c");
   expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+/** Returns a bucket with "a", "b" and "c", and a copy of it that has the objects of "a", but only those of these kinds. */
+async function unfinishedCopy(kinds: readonly ("packs" | "manifests")[]) {
+  const [bucket, half] = [newBucket(), newBucket()];
+  await using old = await bucket.start({}, withOrders);
+  await writeRounds(old, "orders", "a");
+  for (const kind of kinds) cpSync(join(bucket.folder, kind), join(half.folder, kind), { recursive: true });
+  await writeRounds(old, "orders", "bc");
+  destroy(old);
+  return { half, finish: (force: boolean) => cpSync(bucket.folder, half.folder, { recursive: true, force }) };
+}
+
+test.each(["bucket.restore", "bucket.restore.copy"])("%s changes nothing in a copy that still lacks packs", async (setting) => {
+  const { half, finish } = await unfinishedCopy(["manifests"]);
+  await using cluster = await newBucket().start();
+  await cluster.stop(1);
+  cluster.replaceDisk(1);
+  const [before, settings] = [objectsOf(half), { "bucket.url": half.url, [setting]: "true" }];
+  await expect(cluster.start(1, settings)).rejects.toThrow("that a copy to there has finished");
+  expect(objectsOf(half)).toEqual(before);
+  finish(false);
+  await cluster.start(1, settings);
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("the manifest of an early restore counts as damage when the copy has finished around it", async () => {
+  const { half, finish } = await unfinishedCopy(["manifests", "packs"]);
+  const ofOriginal = half.files("manifests").length;
+  {
+    await using early = await half.restore();
+    destroy(early);
+  }
+  const [ofRestore, ...later] = half.files("manifests").slice(ofOriginal);
+  remove(later);
+  finish(false);
+  const verified = await runWith({ isReal: true }, "bucket", "verify", "--bucket", half.url);
+  expect(verified).toMatchObject({ code: 1, out: expect.stringContaining(`manifests/${basename(ofRestore!)}`) });
+  await using copy = await half.copy({ "bucket.restore.skip.damaged": "true" });
+  expect(await read(copy, "orders")).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("a restore stops if a copy to its bucket replaces its manifest", async () => {
+  const { half, finish } = await unfinishedCopy(["manifests", "packs"]);
+  await using cluster = await newBucket().start();
+  await cluster.stop(1);
+  cluster.replaceDisk(1);
+  // The copy is in the middle of this pack.
+  const pack = half.files("packs")[0]!;
+  writeFileSync(pack, readFileSync(pack).fill(0));
+  const settings = { "bucket.url": half.url, "bucket.restore": "true" };
+  await expect(cluster.start(1, settings)).rejects.toThrow("is damaged or missing");
+  finish(true);
+  await expect(cluster.start(1, settings)).rejects.toThrow("restore again on other, empty disks");
+});
+
+test("a rescue of old disks keeps their fence, and the records that only they have", async () => {
+  await using cluster = await startTiered(newBucket(), ["a"], 3);
+  const restartAll = async <T>(meanwhile: () => Promise<T> | T): Promise<T> => {
+    destroy(cluster);
+    const result = await meanwhile();
+    await Promise.all([1, 2, 3].map((id) => cluster.start(id)));
+    return result;
+  };
+  const useOldDisks = await restartAll(() => Promise.all([1, 2, 3].map((id) => cluster.copyDisk(id))));
+  await writeToBucket(cluster, "b", "c");
+  await restartAll(() => useOldDisks.forEach((useOldDisk) => useOldDisk()));
+  await afterRounds(cluster);
+  await write(cluster, "orders", "x", "y", "z");
+  const survivor = cluster.node(cluster.controllerId).controller.image.topics.get("orders")!.partitions[0]!.leader;
+  await cluster.until(({ index }) => index >= cluster.node(cluster.controllerId).controller.image.index);
+  destroy(cluster);
+  await rescue({ ...createMemoryIo({ onFatal: (_, why) => void cluster.failures.push(why) }), disk: cluster.disk(survivor) }, DIRECTORY);
+  await cluster.start(survivor);
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "ahead" });
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:x", "2:y", "3:z"]);
+  await takeOver(cluster);
+  await copyAll(cluster);
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:x", "2:y", "3:z"]);
+  await restoreTopic(cluster, { topic: "orders", as: "newer" });
+  expect(await read(cluster, "newer")).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+test("an old disk is fenced although it has announced the number of the latest manifest", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  {
+    using _ = spyOn(DirectoryStore.prototype, "create").mockRejectedValue(new IoFailed("write", "manifests", "EIO"));
+    await write(cluster, "orders", "b");
+    await cluster.stop(1);
+  }
+  const [useOldDisk, countBefore] = [await cluster.copyDisk(1), bucket.files("manifests").length];
+  await cluster.start(1);
+  await copyAll(cluster, () => bucket.files("manifests").length > countBefore);
+  destroy(cluster);
+  remove(bucket.files("manifests").slice(countBefore + 1));
+  useOldDisk();
+  await cluster.start(1);
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "ahead" });
 });
 
 test("records that a restore has skipped in an unfinished copy can be restored when the copy has finished", async () => {

@@ -118,16 +118,29 @@ test.each(["deleted", "left out"])("a topic that is %s no longer holds positions
   expect(await restored(bucket)).toEqual({ position: 2, resultCount: 0 });
 });
 
+test("a round without new positions does not let the next ones wait for a second transaction", async () => {
+  const bucket = newBucket();
+  await using cluster = await start(bucket);
+  await using first = await openTransaction(cluster, "results");
+  await rounds(cluster, 2);
+  await finish(cluster, 2);
+  await rounds(cluster, 2);
+  await using _ = await openTransaction(cluster, "results");
+  await first.commit();
+  await rounds(cluster);
+  expect(await restored(bucket)).toEqual({ position: 2, resultCount: 2 });
+});
+
 test.each(["outlast the undo time", "are uploaded again after their loss"])("waiting positions %s", async (what) => {
   const bucket = newBucket();
-  await using cluster = await start(bucket, {}, { tuningOf: () => ({ bucket: { sweepMs: 0 } }) });
+  await using cluster = await start(bucket, { "bucket.undo.ms": "30000" }, { tuningOf: () => ({ bucket: { sweepMs: 0 } }) });
   await using first = await openTransaction(cluster, "results");
   await finish(cluster, 2);
   await rounds(cluster);
   const isLost = what.includes("loss");
   if (isLost) rmSync(bucket.files("packs").at(-1)!);
-  for (let days = 1; days <= 4; days++) {
-    if (!isLost) cluster.setClockAhead(1, days * 86_400_000);
+  for (let minutes = 1; minutes <= 4; minutes++) {
+    if (!isLost) await cluster.passTime(60_000);
     await write(cluster, "jobs", "job");
     await rounds(cluster, 2);
   }

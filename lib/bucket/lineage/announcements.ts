@@ -42,13 +42,18 @@ export class Announcements {
     await this.#change({ neededManifest: header.number, neededChecksum: this.#isSupported ? checksumOf(header) : 0 });
   }
 
+  /** Notes that the bucket has manifests that were not announced, so that a rescue does not take them for ones that it has missed. */
+  async noteAhead(): Promise<void> {
+    if (this.#isSupported) await this.#change({ isAhead: true });
+  }
+
   async #announce(number: number, changes: Partial<BucketImage>): Promise<number | undefined> {
     if (!this.#isSupported) return undefined;
     const { announcedManifest, announcedId, neededManifest } = this.#bucket;
     if (number < announcedManifest || number <= neededManifest) throw new StepFailed("Another controller has written to the bucket");
-    // All attempts for a number share its id, because a write that has failed may still arrive.
-    const id = number === announcedManifest ? announcedId : 1 + Math.floor(this.#context.services.io.random("bucket").float() * ID_MAX);
-    await this.#change({ ...changes, announcedManifest: number, announcedId: id, isRescued: false });
+    // The attempts for a number have consecutive ids: see `fenceReasonOf`.
+    const id = 1 + (number === announcedManifest ? announcedId : Math.floor(this.#context.services.io.random("bucket").float() * ID_MAX));
+    await this.#change({ ...changes, announcedManifest: number, announcedId: id, isRescued: false, isAhead: false });
     return id;
   }
 

@@ -4,8 +4,9 @@ import type { BucketImage } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { keyOf, type Pack } from "../catalog/types.ts";
 import type { Context } from "../context.ts";
+import { BucketUnusable, SKIP_ADVICE } from "../errors.ts";
 import { surveyLogs } from "../logs.ts";
-import { loadCatalog, type Loaded } from "../objects/load.ts";
+import { loadBefore, loadCatalog, type Loaded } from "../objects/load.ts";
 import { checksumOf } from "../objects/manifest.ts";
 import { manifestKey, packKey, type Store } from "../objects/store.ts";
 
@@ -47,6 +48,21 @@ async function lackOfEvicted(context: Context, catalog: Catalog, all: readonly U
   return first === undefined ? null : { topicIds, why: `it lacks "${packKey(first)}", whose records have left the disks. ${CHECK_PLACE}` };
 }
 
+/**
+ * Call this before a restore chooses its manifest. In an unfinished copy, it would choose an old one, and use the number of one that is still
+ * to come. @throws {BucketUnusable} @throws {IoFailed} @throws {DeadlineExceeded}
+ */
+export async function refuseMissingPacks(store: Store, catalog: Catalog): Promise<void> {
+  const isNeeded = (pack: Pack | undefined) => pack !== undefined && !pack.isDamaged && pack.retiredIn === undefined;
+  const missing = await missingOf(store, [...catalog.packs.values().filter(isNeeded)]);
+  if (missing.length === 0) return;
+  // A running cluster may have replaced and deleted packs meanwhile.
+  const { packs } = (await loadCatalog(store)).catalog;
+  const name = missing.find((name) => isNeeded(packs.get(name)));
+  if (name === undefined) return;
+  throw new BucketUnusable(`Cannot restore "${store.url}": "${packKey(name)}" is damaged or missing. ${CHECK_PLACE}. ${SKIP_ADVICE}`);
+}
+
 function missingOf(store: Store, packs: readonly Pack[]): Promise<readonly string[]> {
   const list = async () => {
     const sizes = packs.length === 0 ? null : (await store.listPacks("", Infinity)).sizes;
@@ -66,7 +82,5 @@ export async function withKnownManifests(store: Store, found: Loaded, bucket: Bu
   if (found.lastNumber < neededManifest) return await loadCatalog(store, Math.max(neededManifest, announcedManifest));
   // A late write of a former controller can take the place of a manifest that has vanished.
   const isReplaced = found.latest?.number === neededManifest && neededChecksum !== 0 && neededChecksum !== checksumOf(found.latest);
-  if (!isReplaced) return found;
-  const before = await loadCatalog(store, neededManifest - 1);
-  return { ...before, lastNumber: found.lastNumber, damaged: before.damaged ?? neededManifest };
+  return isReplaced ? { ...await loadBefore(store, neededManifest), lastNumber: found.lastNumber } : found;
 }

@@ -4,6 +4,9 @@ import type { BucketImage } from "../../state/mod.ts";
 import { abandons, type ManifestHeader } from "../catalog/types.ts";
 import type { FenceReason } from "../types.ts";
 
+/** More attempts to write one manifest than a year has rounds. Ids are random, and have 52 bits. */
+const ATTEMPTS_MAX = 2 ** 21;
+
 /** The controller that reads the manifest. It has all metadata of earlier terms. */
 export interface Reader {
   readonly bucket: BucketImage | null;
@@ -19,7 +22,9 @@ export function fenceReasonOf(header: ManifestHeader, { bucket, term, id }: Read
   // Below version level 7, only the term shows a copy of the disks. Each term has one controller.
   const isOfLaterController = header.writer !== undefined && header.writer.term >= term && header.writer.id !== id;
   if (header.id === undefined) return isOfLaterController ? "ahead" : null;
-  return header.number <= bucket.neededManifest || header.id === bucket.announcedId ? null : "ahead";
+  // An earlier attempt for the announced number may have arrived late. A later attempt can have records that these disks lack.
+  const isAnnounced = header.id <= bucket.announcedId && bucket.announcedId - header.id < ATTEMPTS_MAX;
+  return header.number <= bucket.neededManifest || isAnnounced ? null : "ahead";
 }
 
 /** Returns whether a takeover has put aside the manifest on which this cluster relies. Later catalogs then have other records. */

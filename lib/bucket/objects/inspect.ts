@@ -15,7 +15,7 @@ const READS_MAX = 2;
 
 export const damagedManifest = (url: string, number: number): string =>
   `Cannot read the latest state of "${url}": "${manifestKey(number)}" is damaged or missing. ` +
-  `If its cluster still runs, run "barnabas bucket verify" there. ${SKIP_ADVICE}`;
+  `If its cluster still runs, run "barnabas bucket verify" there. If the bucket is a copy, copy that object again. ${SKIP_ADVICE}`;
 
 const unfinishedUpload = (number: number): string =>
   `Some packs belong to "${manifestKey(number)}", which does not exist. Either their upload has not finished, or that manifest is missing`;
@@ -101,10 +101,12 @@ export async function verify(
 }
 
 /** Returns at most `LISTED_MAX` numbers. One snapshot repairs them all. */
-async function damagedManifests(store: Store, { latest, lastNumber }: Loaded): Promise<readonly number[]> {
+async function damagedManifests(store: Store, { latest, lastNumber, damaged: firstUnused }: Loaded): Promise<readonly number[]> {
   const damaged: number[] = [];
   for await (const [number, manifest] of readManifests(store, numbersFrom(latest?.snapshotNumber ?? lastNumber, lastNumber))) {
-    if (manifest === null && damaged.push(number) >= LISTED_MAX) break;
+    // A manifest that has taken the place of another one has a right checksum.
+    const isDamaged = manifest === null || number === firstUnused;
+    if (isDamaged && damaged.push(number) >= LISTED_MAX) break;
   }
   return damaged;
 }

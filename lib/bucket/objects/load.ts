@@ -59,10 +59,17 @@ export async function loadCatalog(store: Store, upTo?: number): Promise<Loaded> 
   for await (const [number, manifest] of readManifests(store, numbersFrom(first! + 1, lastNumber))) {
     const { atMs, runMs } = catalog.header!;
     if (skipped.has(number)) catalog.apply({ type: "snapshot", snapshot: { number, atMs, ...runMs !== undefined && { runMs } } });
-    else if (manifest === null || !follows(manifest.header, catalog.header)) return loaded(number);
+    else if (manifest === null) return loaded(number);
+    else if (!follows(manifest.header, catalog.header)) return { ...await loadBefore(store, number - 1), latest, lastNumber };
     else await applyManifest(store, catalog, manifest);
   }
   return loaded(null);
+}
+
+/** Counts a manifest as damaged, because it has taken the place of another one. */
+export async function loadBefore(store: Store, number: number): Promise<Loaded> {
+  const before = await loadCatalog(store, number - 1);
+  return { ...before, damaged: before.damaged ?? number };
 }
 
 /** Adds the manifests that were written since the listing. Without this, a busy writer would always be first with the next one. */

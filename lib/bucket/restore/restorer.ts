@@ -17,10 +17,12 @@ import { sizeOf } from "../catalog/contents.ts";
 import { keyOf } from "../catalog/types.ts";
 import { activeBrokers, type Context, FINISH_MS, isController, log, STEP_MS, valueOf } from "../context.ts";
 import { BucketUnusable, problemOf, StepFailed } from "../errors.ts";
+import { refuseMissingPacks } from "../lineage/missing.ts";
 import { type LedLog, surveyLogs } from "../logs.ts";
 import { Loop } from "../loop.ts";
 import { loadCatalog, withLaterManifests } from "../objects/load.ts";
 import { ManifestLog } from "../objects/manifest_log.ts";
+import { manifestKey } from "../objects/store.ts";
 import { mayStay } from "../tiering/adoption.ts";
 import { tierChange, tierOf } from "../tiering/plan.ts";
 import type { Writer } from "../upload/writer.ts";
@@ -148,6 +150,7 @@ export class Restorer {
   async #claim({ ownerId, isReadOnly }: BucketImage): Promise<number> {
     const { services: { io, controller, settings }, store } = this.#context;
     const listed = await intactCatalog(store, settings.bucketRestoreSkipDamaged);
+    if (!settings.bucketRestoreSkipDamaged) await refuseMissingPacks(store, listed.catalog);
     const loaded = isReadOnly ? listed : await withLaterManifests(store, listed);
     const { catalog } = loaded;
     if (catalog.header === null) throw new BucketUnusable(`Cannot restore "${store.url}": it has no copy of a cluster any more`);
@@ -160,13 +163,24 @@ export class Restorer {
   }
 
   async #catalogAt(manifestNumber: number): Promise<Catalog> {
-    const { services: { settings }, store } = this.#context;
-    if (!this.#catalogs.has(manifestNumber)) await this.#refuseExpiredCopy();
-    const catalog = this.#catalogs.get(manifestNumber) ??
-      (await intactCatalog(store, settings.bucketRestoreSkipDamaged, manifestNumber)).catalog;
+    const catalog = this.#catalogs.get(manifestNumber) ?? await this.#load(manifestNumber);
     this.#catalogs.clear();
     this.#catalogs.set(manifestNumber, catalog);
     return catalog;
+  }
+
+  /** @throws {BucketUnusable} */
+  async #load(manifestNumber: number): Promise<Catalog> {
+    const { services: { controller, settings }, store } = this.#context;
+    await this.#refuseExpiredCopy();
+    const { catalog, latest } = await intactCatalog(store, settings.bucketRestoreSkipDamaged, manifestNumber);
+    const { isRestoring, isReadOnly, ownerId } = controller.image.bucket!;
+    const isReplaced = isRestoring && !isReadOnly && latest?.number === manifestNumber && latest.ownerId !== ownerId;
+    if (!isReplaced) return catalog;
+    throw new BucketUnusable(
+      `Cannot finish the restore of "${store.url}": "${manifestKey(manifestNumber)}" is not the one that it has written. Check that the ` +
+        "address leads to the right place. If a copy to there has finished since then, restore again on other, empty disks",
+    );
   }
 
   /** The original does not know of a copy, and deletes what has expired. That is no damage to skip. @throws {BucketUnusable} */

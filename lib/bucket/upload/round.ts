@@ -124,7 +124,10 @@ export class Round {
       return result === undefined ? this.#isCopied(log) : onlyExtends(result, this.#copyOf(log), log);
     });
     const again = await this.#store(await this.#rewrites(extended, true), intervalMs * REWRITE_SHARE, false);
-    this.#memory.cut = { offsets, stored: [...fresh, ...again], ends: new Ends(records) };
+    const stored = [...fresh, ...again];
+    // A cut without positions need not wait, and would only hold up the next one.
+    const awaited = stored.some(({ packs }) => packs.length > 0) ? records : [];
+    this.#memory.cut = { offsets, stored, ends: new Ends(awaited) };
     this.#endCut(records);
   }
 

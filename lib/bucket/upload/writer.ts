@@ -51,7 +51,7 @@ const randomId = ({ services: { io } }: Context): Uuid => uuidFromBytes(io.rando
 /** Returns the metadata for a bucket to which the cluster has not written yet. */
 export const newBucket = (context: Context): BucketImage => ({
   ...{ url: context.store.url, ownerId: randomId(context), isReadOnly: false, isRestoring: false, restoredManifest: 0 },
-  ...{ neededManifest: 0, neededChecksum: 0, announcedManifest: 0, announcedId: 0, isRescued: false },
+  ...{ neededManifest: 0, neededChecksum: 0, announcedManifest: 0, announcedId: 0, isRescued: false, isAhead: false },
 });
 
 /** The state of one term as the controller. */
@@ -275,6 +275,7 @@ export class Writer {
     const reader = await this.#reader(term);
     this.#fenceReason = this.#fenceReasonOf(found, reader);
     if (this.#fenceReason !== null) {
+      if (this.#fenceReason === "ahead") await announcements.noteAhead();
       this.#lacking = new Set();
       this.#readable = this.#fenceReason === "foreign" ? null : await this.#catalogOfFenced(found, reader);
       throw new StepFailed(fenceProblem(this.#fenceReason, store.url, found.latest));

@@ -87,11 +87,8 @@ function useWrongMount(steps: Steps, site: Site, isForeign: boolean): void {
 /** The cluster runs on an old snapshot of all its disks for a while, and then on the right ones. */
 function useOldDisks(steps: Steps, site: Site): void {
   const disks = site.nodes.copyDisks();
-  // The first manifest may have been announced before the snapshot.
-  for (const _ of [1, 2]) {
-    steps.write(site);
-    awaitCopy(steps, site);
-  }
+  steps.write(site);
+  awaitCopy(steps, site);
   site.nodes.powerOff();
   const old = steps.newSite("copy", site.plan.nodes, { disks });
   steps.write(old);

@@ -123,11 +123,13 @@ export interface BucketImage {
   readonly announcedId: number;
   /** Set by a rescue, whose survivor may have missed announcements. The next announcement clears it. */
   readonly isRescued: boolean;
+  /** Set when the bucket was found to be newer than the disks. The logs may then have other records. The next announcement clears it. */
+  readonly isAhead: boolean;
 }
 
 /** Returns the fields that need version level 7, or nothing if none is set. */
-export function lineageParts({ neededChecksum, announcedManifest, announcedId, isRescued }: BucketImage) {
-  const parts = [neededChecksum, announcedManifest, announcedId, isRescued];
+export function lineageParts({ neededChecksum, announcedManifest, announcedId, isRescued, isAhead }: BucketImage) {
+  const parts = [neededChecksum, announcedManifest, announcedId, isRescued, isAhead];
   return parts.some(Boolean) ? parts : [];
 }
 

@@ -155,6 +155,7 @@ export const bucketChanged = message({
     announcedManifest: tagged(2, 0, int64, 0),
     announcedId: tagged(3, 0, int64, 0),
     isRescued: tagged(4, 0, bool, false),
+    isAhead: tagged(5, 0, bool, false),
   },
 });
 

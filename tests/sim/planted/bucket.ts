@@ -30,8 +30,8 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "old disks write to the bucket",
     "lineage/standing.ts",
-    'bucket.announcedId ? null : "ahead"',
-    "bucket.announcedId ? null : null",
+    'isAnnounced ? null : "ahead"',
+    "isAnnounced ? null : null",
     100,
   ),
   planted("a cluster uses a foreign bucket", "lineage/standing.ts", '? "taken-over" : "foreign"', '? "taken-over" : null', 100),
@@ -99,7 +99,7 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "positions do not wait for records behind an open transaction",
     "upload/round.ts",
-    "ends: new Ends(records)",
+    "ends: new Ends(awaited)",
     "ends: new Ends([])",
     100,
   ),

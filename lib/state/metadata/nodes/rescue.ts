@@ -28,7 +28,7 @@ export function rescueRecords(state: MetadataState, survivor: NodeId, directoryI
   const node = state.nodes.get(survivor);
   const bucket = versionLevel(state) >= VERSION_LEVELS.lineage ? state.bucket : null;
   return [
-    ...bucket === null ? [] : [{ type: "bucketChanged", bucket: { ...bucket, isRescued: true } } as const],
+    ...bucket === null ? [] : [{ type: "bucketChanged", bucket: { ...bucket, isRescued: !bucket.isAhead } } as const],
     ...node === undefined ? [] : [{ type: "nodeRegistered", node: { ...node, directoryId, mayVote: true } } as const],
     ...brokers,
     { type: "producerIdsReserved", next: producerId(state.nextProducerId + PRODUCER_ID_JUMP) },

@@ -32,6 +32,8 @@ export interface RescuePlan {
   /** The part of `lostAddresses` that needs TLS or a login. */
   readonly securedAddresses: readonly string[];
   readonly partitions: readonly RescuedPartition[];
+  /** The bucket to which the rescued cluster will write, or null. */
+  readonly bucketUrl: string | null;
 }
 
 const STEP_MS = 60_000;
@@ -59,7 +61,8 @@ export function planRescue(io: Io, directory: string): Promise<RescuePlan> {
     const lostAddresses = [...new Set(endpoints.map(({ host, port }) => formatAddress(host, port)))];
     const secured = endpoints.filter(({ securityProtocol }) => securityProtocol !== "PLAINTEXT");
     const securedAddresses = [...new Set(secured.map(({ host, port }) => formatAddress(host, port)))];
-    return { nodeId: id, clusterId: state.clusterId, lostNodes, lostAddresses, securedAddresses, partitions };
+    const bucketUrl = state.bucket?.isReadOnly === false ? state.bucket.url : null;
+    return { nodeId: id, clusterId: state.clusterId, lostNodes, lostAddresses, securedAddresses, partitions, bucketUrl };
   });
 }
 

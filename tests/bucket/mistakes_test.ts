@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 import { IoFailed } from "../../lib/io/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
-import { rescue } from "../../lib/node/mod.ts";
+import { planRescue, rescue } from "../../lib/node/mod.ts";
 import { runWith } from "../cli/fake.ts";
 import { DIRECTORY, type TestCluster } from "../support/cluster.ts";
 import { copyFolder } from "../support/files.ts";
@@ -156,6 +156,49 @@ test("no record leaves the disk for an unfinished copy behind the usual URL", as
   expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c"]);
 });
 
+test.each(["runs", "starts"])("no record leaves the disk for an outdated copy of the bucket while the cluster %s", async (when) => {
+  const [bucket, outdated] = [newBucket(), newBucket()];
+  await using cluster = await startTiered(bucket, ["a"]);
+  await output(cluster, "config set topic/orders local.retention.bytes=-2");
+  cpSync(bucket.folder, outdated.folder, { recursive: true });
+  await writeRounds(cluster, "orders", "b");
+  await output(cluster, "config set topic/orders local.retention.bytes=0");
+  const [manifests, change] = [outdated.files("manifests").length, () => swap(bucket, outdated)];
+  if (when === "runs") change();
+  else {
+    destroy(cluster);
+    change();
+    await cluster.start(1);
+  }
+  await write(cluster, "orders", "c");
+  expect(await afterRounds(cluster)).toMatchObject({ lackingTopicCount: 1, problem: expect.stringContaining("leads to the right place") });
+  change();
+  expect(outdated.files("manifests")).toHaveLength(manifests);
+  await writeToBucket(cluster, "d");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d"]);
+});
+
+test.each(["restore", "clone"])("the bucket of a %s that has begun with a copy of this bucket is a foreign one", async (how) => {
+  const [bucket, ofStaging] = [newBucket(), newBucket()];
+  await using cluster = await startTiered(bucket, ["a"]);
+  {
+    const clone = how === "clone" ? await cloneOf(cluster) : null;
+    cpSync(bucket.folder, ofStaging.folder, { recursive: true });
+    await clone?.start(1, { "bucket.url": ofStaging.url });
+    await using staging = clone ?? await ofStaging.start({ "bucket.restore": "true", ...ADMIN });
+    await output(staging, "bucket confirm --yes");
+    for (const value of "stuvw") await writeToBucket(staging, value);
+  }
+  await writeToBucket(cluster, "b");
+  const before = objectsOf(ofStaging);
+  await restart(cluster, () => swap(bucket, ofStaging));
+  expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "foreign" });
+  expect((await cli(cluster, "bucket take-over --yes")).code).toBe(1);
+  await restart(cluster, () => swap(bucket, ofStaging));
+  expect(objectsOf(ofStaging)).toEqual(before);
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b"]);
+});
+
 /** Returns a bucket with "a", "b" and "c", and a copy of it that has the objects of "a", but only those of these kinds. */
 async function unfinishedCopy(kinds: readonly ("packs" | "manifests")[]) {
   const [bucket, half] = [newBucket(), newBucket()];
@@ -226,7 +269,9 @@ test("a rescue of old disks keeps their fence, and the records that only they ha
   const survivor = cluster.node(cluster.controllerId).controller.image.topics.get("orders")!.partitions[0]!.leader;
   await cluster.until(({ index }) => index >= cluster.node(cluster.controllerId).controller.image.index);
   destroy(cluster);
-  await rescue({ ...createMemoryIo({ onFatal: (_, why) => void cluster.failures.push(why) }), disk: cluster.disk(survivor) }, DIRECTORY);
+  const io = { ...createMemoryIo({ onFatal: (_, why) => void cluster.failures.push(why) }), disk: cluster.disk(survivor) };
+  expect((await planRescue(io, DIRECTORY)).bucketUrl).toStartWith("file://");
+  await rescue(io, DIRECTORY);
   await cluster.start(survivor);
   expect(await afterRounds(cluster)).toMatchObject({ state: "fenced", fenceReason: "ahead" });
   expect(await read(cluster, "orders")).toEqual(["0:a", "1:x", "2:y", "3:z"]);

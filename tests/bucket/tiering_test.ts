@@ -549,7 +549,7 @@ test("if the bucket loses a manifest and its pack, nothing is written until they
   await expect(offsetsAt(cluster, MAX_TIMESTAMP)).rejects.toThrow("The bucket lacks the offsets 1 to 1");
   await write(cluster, "orders", "c");
   expect(await round(cluster)).toBe(false);
-  expect(bucketOf(cluster).health.problem).toContain('lacks the offsets 1 to 1 of "orders-0"');
+  expect(bucketOf(cluster).health.problem).toMatch(/it ends before "manifests\/\d+", like an outdated copy/);
   await expect(readAt(cluster, 1)).rejects.toThrow("The bucket lacks the offsets 1 to 1");
   expect(bucket.files("packs")).toEqual(packs);
   putBack();

@@ -187,8 +187,8 @@ export interface ManifestHeader {
   /** The checksum of the header before it, unless that manifest was missing. */
   readonly previousChecksum?: number;
   readonly ownerId: Uuid;
-  /** The clusters from which the bucket was taken over, the latest last. */
-  readonly formerOwners?: readonly Uuid[];
+  /** The clusters from which the bucket was taken over, the latest last. Each has the number of the last manifest before that. */
+  readonly formerOwners?: readonly (readonly [ownerId: Uuid, lastNumber: number])[];
   /** The manifests whose changes `bucket take-over` has undone. */
   readonly abandoned?: readonly (readonly [first: number, last: number])[];
   readonly clusterId: Uuid;

@@ -2,13 +2,13 @@
 import type { Uuid } from "../../protocol/mod.ts";
 import type { BucketImage } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { keyOf, type Pack } from "../catalog/types.ts";
+import { keyOf, manifestOfPack, type Pack } from "../catalog/types.ts";
 import type { Context } from "../context.ts";
 import { BucketUnusable, SKIP_ADVICE } from "../errors.ts";
 import { surveyLogs } from "../logs.ts";
 import { loadBefore, loadCatalog, type Loaded } from "../objects/load.ts";
-import { checksumOf } from "../objects/manifest.ts";
-import { manifestKey, packKey, type Store } from "../objects/store.ts";
+import { manifestKey, packKey, packName, type Store } from "../objects/store.ts";
+import { replacesOwn } from "./standing.ts";
 
 const CHECK_PLACE = "Check that the address leads to the right place, and that a copy to there has finished";
 
@@ -27,11 +27,20 @@ export async function lackOf(context: Context, loaded: Loaded, topicIds: readonl
   const [{ store }, { catalog, lastNumber, damaged }] = [context, loaded];
   const { url, neededManifest } = context.services.controller.image.bucket!;
   if (lastNumber === 0) return neededManifest > 0 ? { topicIds, why: `it has no manifests. ${CHECK_PLACE}` } : null;
+  if (url === store.url && lastNumber < neededManifest && !await hasPackOf(store, neededManifest)) {
+    return { topicIds, why: `it ends before "${manifestKey(neededManifest)}", like an outdated copy. ${CHECK_PLACE}` };
+  }
   if (url === store.url) return isKnown ? null : await lackOfEvicted(context, catalog, topicIds);
   const lack = (key: string) => ({ topicIds, why: `it lacks "${key}". First copy all objects from "${url}"` });
   if (damaged !== null || lastNumber < neededManifest) return lack(manifestKey(damaged ?? neededManifest));
   const [missing] = await missingOf(store, [...catalog.packs.values().filter(({ isDamaged }) => !isDamaged)]);
   return missing === undefined ? null : lack(packKey(missing));
+}
+
+/** Such a pack shows that the manifest was written to this place, and has vanished. */
+async function hasPackOf(store: Store, manifestNumber: number): Promise<boolean> {
+  const { sizes } = await store.listPacks(packName(manifestNumber, ""), 1);
+  return sizes.keys().some((name) => manifestOfPack(name) === manifestNumber);
 }
 
 /** Other missing packs are no reason to wait, because their records are uploaded again. */
@@ -78,9 +87,8 @@ function missingOf(store: Store, packs: readonly Pack[]): Promise<readonly strin
  * @throws {IoFailed} @throws {DeadlineExceeded}
  */
 export async function withKnownManifests(store: Store, found: Loaded, bucket: BucketImage): Promise<Loaded> {
-  const { neededManifest, neededChecksum, announcedManifest } = bucket;
+  const { neededManifest, announcedManifest } = bucket;
   if (found.lastNumber < neededManifest) return await loadCatalog(store, Math.max(neededManifest, announcedManifest));
   // A late write of a former controller can take the place of a manifest that has vanished.
-  const isReplaced = found.latest?.number === neededManifest && neededChecksum !== 0 && neededChecksum !== checksumOf(found.latest);
-  return isReplaced ? { ...await loadBefore(store, neededManifest), lastNumber: found.lastNumber } : found;
+  return replacesOwn(found.latest, bucket) ? { ...await loadBefore(store, neededManifest), lastNumber: found.lastNumber } : found;
 }

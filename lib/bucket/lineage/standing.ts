@@ -2,6 +2,7 @@
 import type { Uuid } from "../../protocol/mod.ts";
 import type { BucketImage } from "../../state/mod.ts";
 import { abandons, type ManifestHeader } from "../catalog/types.ts";
+import { checksumOf } from "../objects/manifest.ts";
 import type { FenceReason } from "../types.ts";
 
 /** More attempts to write one manifest than a year has rounds. Ids are random, and have 52 bits. */
@@ -17,7 +18,10 @@ export interface Reader {
 
 /** Returns why this cluster must not build on a manifest, or null if the cluster has written it. */
 export function fenceReasonOf(header: ManifestHeader, { bucket, term, id }: Reader): FenceReason | null {
-  if (header.ownerId !== bucket?.ownerId) return header.formerOwners?.some((owner) => owner === bucket?.ownerId) ? "taken-over" : "foreign";
+  if (bucket === null) return "foreign";
+  // A takeover before the last manifest of this cluster has happened in a copy of the bucket, which has other records since then.
+  const isSuccessor = header.formerOwners?.some(([owner, lastNumber]) => owner === bucket.ownerId && lastNumber >= bucket.neededManifest);
+  if (header.ownerId !== bucket.ownerId) return isSuccessor ? "taken-over" : "foreign";
   if (bucket.isRescued) return null;
   // Below version level 7, only the term shows a copy of the disks. Each term has one controller.
   const isOfLaterController = header.writer !== undefined && header.writer.term >= term && header.writer.id !== id;
@@ -26,6 +30,10 @@ export function fenceReasonOf(header: ManifestHeader, { bucket, term, id }: Read
   const isAnnounced = header.id <= bucket.announcedId && bucket.announcedId - header.id < ATTEMPTS_MAX;
   return header.number <= bucket.neededManifest || isAnnounced ? null : "ahead";
 }
+
+/** Returns whether a manifest has the number of the last one of this cluster, but is another one. */
+export const replacesOwn = (header: ManifestHeader | null, { neededManifest, neededChecksum }: BucketImage): boolean =>
+  header?.number === neededManifest && neededChecksum !== 0 && neededChecksum !== checksumOf(header);
 
 /** Returns whether a takeover has put aside the manifest on which this cluster relies. Later catalogs then have other records. */
 export function isAbandoned({ neededManifest, restoredManifest }: BucketImage, latest: ManifestHeader | null): boolean {

@@ -3,10 +3,10 @@
  * the catalog may have changes that the bucket lacks: drop this object, and load the catalog again.
  */
 import type { Catalog, Draft } from "../catalog/catalog.ts";
-import type { Change, Completeness, ManifestHeader } from "../catalog/types.ts";
+import { type Change, type Completeness, type ManifestHeader, manifestOfPack } from "../catalog/types.ts";
 import { StepFailed } from "../errors.ts";
 import { repeatsOf } from "../recovery/repeats.ts";
-import { latestHeader, type Loaded } from "./load.ts";
+import type { Loaded } from "./load.ts";
 import { checksumOf, encodeHeader, encodeManifest, HEADER_AT } from "./manifest.ts";
 import { manifestKey, type Store } from "./store.ts";
 
@@ -41,8 +41,8 @@ export class ManifestLog {
     this.#lastNumber = lastNumber;
     this.#latest = latest;
     this.#abandoned = latest?.abandoned ?? [];
-    const owners = latest === null ? [] : [...latest.formerOwners ?? [], latest.ownerId];
-    this.#formerOwners = owners.filter((owner) => owner !== author.ownerId).slice(-TAKEOVERS_MAX);
+    const owners = latest === null ? [] : [...latest.formerOwners ?? [], [latest.ownerId, lastNumber] as const];
+    this.#formerOwners = owners.filter(([owner]) => owner !== author.ownerId).slice(-TAKEOVERS_MAX);
     const runMs = [latest, ...catalog.snapshots].reduce((max, one) => Math.max(max, one?.runMs ?? 0), 0);
     this.#runOffsetMs = runMs - store.io.clock.mono();
     this.#complete = catalog.header?.complete;
@@ -106,23 +106,22 @@ export class ManifestLog {
 
   /**
    * Call this before each change of the bucket, because a mount or an endpoint can change at any time. Returns whether the latest manifest
-   * is still there. @throws {StepFailed} if the URL now leads to another bucket.
+   * is still there. @throws {StepFailed} if the URL may now lead elsewhere.
    */
   async checkPlace(): Promise<boolean> {
     const [store, latest] = [this.#store, this.#latest];
     if (latest === null) return true;
     const expected = encodeHeader(latest);
     if (await store.manifestHas(latest.number, HEADER_AT, expected)) return true;
-    if (await this.#hasOwnObjects()) return false;
+    if (await this.#hasLatestPack()) return false;
     throw new StepFailed(`"${store.url}" no longer has "${manifestKey(latest.number)}". Check that the address leads to the right place`);
   }
 
-  async #hasOwnObjects(): Promise<boolean> {
-    const [store, { packs, snapshots }] = [this.#store, this.catalog];
-    const found = await latestHeader(store, await store.listManifests());
-    if (found === null) return (await store.listPacks("", 1)).sizes.keys().some((name) => packs.has(name));
-    const isKept = found.number >= (snapshots[0]?.number ?? 0) && found.number <= this.#lastNumber;
-    return isKept && [this.#author.ownerId, ...this.#formerOwners].includes(found.ownerId);
+  /** Neither another bucket nor an outdated copy of this one has that pack. The current round may have written its packs to either. */
+  async #hasLatestPack(): Promise<boolean> {
+    const written = this.catalog.packs.values().filter(({ name, isDamaged }) => !isDamaged && manifestOfPack(name) <= this.#lastNumber);
+    const pack = written.reduce((latest, { name }) => name > latest ? name : latest, "");
+    return pack !== "" && await this.#store.readPack({ pack, position: 0, bytes: 1 }, (bytes) => bytes) !== null;
   }
 
   async #create(snapshotNumber: number, changes: () => Iterable<Change>): Promise<void> {

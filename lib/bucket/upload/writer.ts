@@ -10,12 +10,12 @@ import { Announcements } from "../lineage/announcements.ts";
 import { lackOf, withKnownManifests } from "../lineage/missing.ts";
 import { readOwnCatalog, unlessExpired } from "../lineage/own_catalog.ts";
 import { reclaim } from "../lineage/reclaim.ts";
-import { fenceProblem, fenceReasonOf, isAbandoned, type Reader } from "../lineage/standing.ts";
+import { fenceProblem, fenceReasonOf, isAbandoned, type Reader, replacesOwn } from "../lineage/standing.ts";
 import { surveyLogs } from "../logs.ts";
 import { Loop } from "../loop.ts";
 import type { Report } from "../messages.ts";
 import type { Damage } from "../objects/inspect.ts";
-import { loadCatalog, type Loaded, reloadCatalog, withLaterManifests } from "../objects/load.ts";
+import { latestHeader, loadCatalog, type Loaded, reloadCatalog, withLaterManifests } from "../objects/load.ts";
 import { decodeManifest } from "../objects/manifest.ts";
 import { type Author, ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
@@ -273,7 +273,7 @@ export class Writer {
     if (takesOver) await this.#reclaim(term, announcements);
     const found = await this.#load();
     const reader = await this.#reader(term);
-    this.#fenceReason = this.#fenceReasonOf(found, reader);
+    this.#fenceReason = await this.#fenceReasonOf(found, reader);
     if (this.#fenceReason !== null) {
       if (this.#fenceReason === "ahead") await announcements.noteAhead();
       this.#lacking = new Set();
@@ -343,10 +343,12 @@ export class Writer {
     return { bucket: controller.image.bucket, term, id: this.#id };
   }
 
-  #fenceReasonOf({ latest, lastNumber }: Loaded, reader: Reader): FenceReason | null {
+  async #fenceReasonOf({ latest, lastNumber }: Loaded, reader: Reader): Promise<FenceReason | null> {
     const { services: { settings }, store } = this.#context;
     const isUnknown = lastNumber > 0 && reader.bucket?.url !== store.url;
     const reason = latest !== null ? fenceReasonOf(latest, reader) : isUnknown ? "foreign" : null;
+    // A clone of the disks has continued a copy of the bucket.
+    if (reason === "ahead" && replacesOwn(await latestHeader(store, [reader.bucket!.neededManifest]), reader.bucket!)) return "foreign";
     return settings.bucketRestoreCopy && reason !== "foreign" ? "copy-flag" : reason;
   }
 
@@ -357,7 +359,7 @@ export class Writer {
     const listed = await loadCatalog(store);
     const reader = await this.#reader(term);
     const loaded = await withLaterManifests(store, listed);
-    if (!mayBeTakenOver(this.#fenceReasonOf(loaded, reader))) return;
+    if (!mayBeTakenOver(await this.#fenceReasonOf(loaded, reader))) return;
     const draft = new Draft(loaded.catalog, io.clock.wall());
     reclaim(this.#context, draft, own);
     const manifests = this.#manifestLog(loaded, term, (number) => announcements.announceTakeover(number));

@@ -13,6 +13,7 @@ import { counted } from "../framework/values.ts";
 
 /** Time limit for finding out whether another node runs. */
 const PROBE_MS = 2_000;
+const BUCKET_EFFECT = "the node takes it over. If this directory is a clone, and the original still runs, start it with --restore-copy";
 
 export const rescue = command({
   name: "rescue",
@@ -29,7 +30,8 @@ The rescued node becomes the only voter, so its process.roles must contain "cont
 grown, start the empty nodes with --join and their --node-id. Keep the directories of all nodes that still have
 one: they have the partitions of which the rescued node has no replica.`,
   isDestructive: true,
-  json: "nodeId, clusterId, lostNodes, lostAddresses, securedAddresses, and partitions with topic, partition, state and endOffset",
+  json:
+    "nodeId, clusterId, lostNodes, lostAddresses, securedAddresses, bucketUrl, and partitions with topic, partition, state and endOffset",
   flags: {
     "data": { type: "string", value: "DIRECTORY", default: "./data", help: "data directory of the surviving node", completes: "directory" },
     "dry-run": { type: "boolean", help: "only show what may be lost" },
@@ -104,7 +106,7 @@ async function acceptsConnections(io: Io, address: string): Promise<boolean> {
   }
 }
 
-function report(out: Output, { nodeId, clusterId, partitions }: RescuePlan): string {
+function report(out: Output, { nodeId, clusterId, partitions, bucketUrl }: RescuePlan): string {
   const count = (wanted: string) => counted(partitions.filter(({ state }) => state === wanted).length, "partition");
   const columns = [{ title: "TOPIC" }, { title: "PARTITION", align: "right" }, { title: "END OFFSET", align: "right" }, {
     title: "STATE",
@@ -118,6 +120,7 @@ function report(out: Output, { nodeId, clusterId, partitions }: RescuePlan): str
       ["In sync", `${count("in sync")}: complete, unless the other nodes continued after this one had stopped`],
       ["Behind", `${count("behind")}: acknowledged records from the end offset on are lost`],
       ["No replica", `${count("no replica")}: all records are lost, unless another node returns with its data`],
+      ...bucketUrl === null ? [] : [["Bucket", `${bucketUrl}: ${BUCKET_EFFECT}`] as const],
     ])
   }`;
 }

@@ -16,7 +16,7 @@ import { isChange, type SimStore } from "./store.ts";
 import { EVENTS, FRAGILE } from "./topics.ts";
 
 /** The first value of the knob `mistake` stands for none. */
-export const MISTAKES = [null, "foreignMount", "emptyMount", "oldDisks", "clone", "restore"] as const;
+export const MISTAKES = [null, "foreignMount", "emptyMount", "oldDisks", "clone", "restore", "outdatedMount"] as const;
 
 /** An undo time that does not end within a run. */
 export const LONG_UNDO_MS = 86_400_000;
@@ -39,9 +39,9 @@ export interface Steps {
 export function makeAndCorrect(steps: Steps, site: Site, mistake: NonNullable<typeof MISTAKES[number]>): void {
   steps.write(site);
   awaitCopy(steps, site);
-  if (mistake === "foreignMount" || mistake === "emptyMount") useWrongMount(steps, site, mistake === "foreignMount");
-  else if (mistake === "oldDisks") useOldDisks(steps, site);
-  else startRival(steps, site, mistake);
+  if (mistake === "oldDisks") useOldDisks(steps, site);
+  else if (mistake === "clone" || mistake === "restore") startRival(steps, site, mistake);
+  else useWrongMount(steps, site, mistake);
   steps.write(site);
   awaitCopy(steps, site);
 }
@@ -54,16 +54,21 @@ function awaitCopy({ world, until }: Steps, site: Site): void {
 const isFenced = (site: Site): boolean => site.buckets.some(({ health }) => health.state === "fenced");
 const storedKeys = (objects: ReadonlyMap<string, Uint8Array>): string => [...objects.keys()].filter((key) => /^\w+\/\d/.test(key)).join();
 
-/** For one start, the usual URL leads to an empty directory, or to the bucket of another cluster. */
-function useWrongMount(steps: Steps, site: Site, isForeign: boolean): void {
+/** For one start, the usual URL leads to an empty directory, to an outdated copy of the bucket, or to the bucket of another cluster. */
+function useWrongMount(steps: Steps, site: Site, mount: "emptyMount" | "outdatedMount" | "foreignMount"): void {
   const { store, draws } = steps;
-  const wrong = new Map<string, Uint8Array>();
+  const isForeign = mount === "foreignMount";
+  const wrong = new Map(mount === "outdatedMount" ? store.objects : []);
   const restartWith = (objects: Map<string, Uint8Array> | null) => {
     site.nodes.powerOff();
     store.mounted = objects;
     site.heal();
     steps.until("The start with another mount", () => site.nodes.areServing);
   };
+  if (mount === "outdatedMount") {
+    steps.write(site);
+    awaitCopy(steps, site);
+  }
   if (isForeign) {
     site.nodes.powerOff();
     store.mounted = wrong;

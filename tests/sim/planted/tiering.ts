@@ -13,6 +13,13 @@ export const PLANTED: readonly PlantedBug[] = [
     "await this.#tiers.afterRound(catalog, round.tiered, (log) => round.isCompared(log));\nawait manifests.write(draft);",
   ),
   planted(
+    "tiered topics use an outdated copy",
+    "bucket/lineage/missing.ts",
+    "!await hasPackOf(store, neededManifest)",
+    "lastNumber < 0",
+    300,
+  ),
+  planted(
     "records leave the disks although their upload has failed",
     "bucket/tiering/plan.ts",
     "unsafe?.baseOffset ?? endOf(copy)",

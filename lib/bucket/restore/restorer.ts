@@ -62,6 +62,8 @@ export class Restorer {
   /** Describes records that a restored topic lacks, until it is confirmed. Another controller has only the log lines. */
   readonly #skipped = new Map<Uuid, string>();
   #hasMetadata = false;
+  /** One listing is enough. It would slow down the next attempts to get ahead of a cluster that still writes. */
+  #hasListedPacks = false;
   #problem: string | null = null;
   #pauseMs = RETRY_MS.min;
   /** The sum of the ends of the logs that are being filled. */
@@ -150,7 +152,8 @@ export class Restorer {
   async #claim({ ownerId, isReadOnly }: BucketImage): Promise<number> {
     const { services: { io, controller, settings }, store } = this.#context;
     const listed = await intactCatalog(store, settings.bucketRestoreSkipDamaged);
-    if (!settings.bucketRestoreSkipDamaged) await refuseMissingPacks(store, listed.catalog);
+    if (!settings.bucketRestoreSkipDamaged && !this.#hasListedPacks) await refuseMissingPacks(store, listed.catalog);
+    this.#hasListedPacks = true;
     const loaded = isReadOnly ? listed : await withLaterManifests(store, listed);
     const { catalog } = loaded;
     if (catalog.header === null) throw new BucketUnusable(`Cannot restore "${store.url}": it has no copy of a cluster any more`);

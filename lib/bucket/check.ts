@@ -69,7 +69,7 @@ async function checkNewBucket(context: Context): Promise<void> {
       `Cannot use "${url}": it has a copy of ${whose}${image.topics.size > 0 ? `, and ${notEmpty}` : `. ${choices}`}`,
     );
   }
-  const isEmpty = numbers.length === 0 && (await store.listPacks("", 1)).sizes.size === 0;
+  const isEmpty = numbers.length === 0 && !await store.hasPack("");
   if (isEmpty) throw new BucketUnusable(`Cannot restore "${url}": it has no copy of a cluster. Check the name and the prefix`);
   const tooOld = refusalBelowLevel(image, VERSION_LEVELS.bucket, `restore "${url}"`);
   if (tooOld !== null) throw new BucketUnusable(tooOld.message);

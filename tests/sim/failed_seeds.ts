@@ -20,6 +20,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   bucket: [
     92,
     7100012,
+    243,
     104,
     1798642558433,
     1798642558581,

@@ -2,7 +2,7 @@
 import type { Uuid } from "../../protocol/mod.ts";
 import type { BucketImage } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { keyOf, manifestOfPack, type Pack } from "../catalog/types.ts";
+import { keyOf, type Pack } from "../catalog/types.ts";
 import type { Context } from "../context.ts";
 import { BucketUnusable, SKIP_ADVICE } from "../errors.ts";
 import { surveyLogs } from "../logs.ts";
@@ -27,7 +27,8 @@ export async function lackOf(context: Context, loaded: Loaded, topicIds: readonl
   const [{ store }, { catalog, lastNumber, damaged }] = [context, loaded];
   const { url, neededManifest } = context.services.controller.image.bucket!;
   if (lastNumber === 0) return neededManifest > 0 ? { topicIds, why: `it has no manifests. ${CHECK_PLACE}` } : null;
-  if (url === store.url && lastNumber < neededManifest && !await hasPackOf(store, neededManifest)) {
+  // A pack of the missing manifest shows that it was written to this place, and has vanished.
+  if (url === store.url && lastNumber < neededManifest && !await store.hasPack(packName(neededManifest, ""))) {
     return { topicIds, why: `it ends before "${manifestKey(neededManifest)}", like an outdated copy. ${CHECK_PLACE}` };
   }
   if (url === store.url) return isKnown ? null : await lackOfEvicted(context, catalog, topicIds);
@@ -35,12 +36,6 @@ export async function lackOf(context: Context, loaded: Loaded, topicIds: readonl
   if (damaged !== null || lastNumber < neededManifest) return lack(manifestKey(damaged ?? neededManifest));
   const [missing] = await missingOf(store, [...catalog.packs.values().filter(({ isDamaged }) => !isDamaged)]);
   return missing === undefined ? null : lack(packKey(missing));
-}
-
-/** Such a pack shows that the manifest was written to this place, and has vanished. */
-async function hasPackOf(store: Store, manifestNumber: number): Promise<boolean> {
-  const { sizes } = await store.listPacks(packName(manifestNumber, ""), 1);
-  return sizes.keys().some((name) => manifestOfPack(name) === manifestNumber);
 }
 
 /** Other missing packs are no reason to wait, because their records are uploaded again. */

@@ -120,6 +120,12 @@ export class Store {
     return this.#list("packs/", /^\d{12}-[0-9a-f]+$/, after, countMax);
   }
 
+  /** Returns whether a pack has a name that begins with `prefix`. */
+  hasPack(prefix: string): Promise<boolean> {
+    const find = async () => (await this.listPacks(prefix, 1)).sizes.keys().some((name) => name.startsWith(prefix));
+    return this.readAgain(find, Boolean);
+  }
+
   async delete(keys: readonly string[]): Promise<void> {
     for (let at = 0; at < keys.length; at += DELETES_MAX) {
       await this.#counted(this.#objects.delete(keys.slice(at, at + DELETES_MAX), this.#deadline(0)));

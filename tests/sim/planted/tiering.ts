@@ -15,7 +15,7 @@ export const PLANTED: readonly PlantedBug[] = [
   planted(
     "tiered topics use an outdated copy",
     "bucket/lineage/missing.ts",
-    "!await hasPackOf(store, neededManifest)",
+    '!await store.hasPack(packName(neededManifest, ""))',
     "lastNumber < 0",
     300,
   ),

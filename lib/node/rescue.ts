@@ -5,7 +5,16 @@
 import { formatAddress } from "../config/mod.ts";
 import type { Io } from "../io/mod.ts";
 import { type NodeId, nodeId, ZERO_UUID } from "../protocol/mod.ts";
-import { decodeRecords, decodeSnapshot, encodeSnapshot, MetadataState, rescueRecords, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
+import {
+  decodeRecords,
+  decodeSnapshot,
+  encodeSnapshot,
+  MetadataState,
+  RESCUE_WALL_MS,
+  rescueRecords,
+  VERSION_LEVELS,
+  versionLevel,
+} from "../state/mod.ts";
 import { DataDirectoryRefused, type DirectoryRepair, type NodeStorage, openStorage, type RaftStore, readIdentity } from "../storage/mod.ts";
 
 /** The expected result of a rescue for one partition. */
@@ -79,8 +88,7 @@ export function rescue(io: Io, directory: string): Promise<void> {
     const { hardState, entries, snapshot } = storage.raft.recovered;
     const term = Math.max(hardState?.term ?? 0, entries.at(-1)?.term ?? 0, snapshot?.meta.term ?? 0) + TERM_JUMP;
     const index = state.index + INDEX_JUMP;
-    // The latest possible time makes this branch of the log win against any that the lost nodes have.
-    const start = { index: state.index + 1, term, id: Math.floor(io.random("term").float() * 2 ** 52), wallMs: Number.MAX_SAFE_INTEGER };
+    const start = { index: state.index + 1, term, id: Math.floor(io.random("term").float() * 2 ** 52), wallMs: RESCUE_WALL_MS };
     if (versionLevel(state) >= VERSION_LEVELS.faultModel) state.replay({ type: "termBegun", start });
     await storage.raft.saveSnapshot({ index, term, voters: [id] }, encodeSnapshot(state), deadline);
     await storage.raft.persist({ term, votedFor: null, commit: index }, [], deadline);

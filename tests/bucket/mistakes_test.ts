@@ -199,6 +199,32 @@ test.each(["restore", "clone"])("the bucket of a %s that has begun with a copy o
   expect(await read(cluster, "orders")).toEqual(["0:a", "1:b"]);
 });
 
+test("a cluster takes its bucket back from a node that has restored it again and again", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, []);
+  for (const value of "abcde") await writeToBucket(cluster, value);
+  for (let count = 0; count < 20; count++) await (await bucket.restore())[Symbol.asyncDispose]();
+  await takeOver(cluster);
+  await writeToBucket(cluster, "f");
+  expect(await read(cluster, "orders")).toEqual(["0:a", "1:b", "2:c", "3:d", "4:e", "5:f"]);
+});
+
+test("a cluster says how to get its bucket back from a restore that has missed its last manifest", async () => {
+  const bucket = newBucket();
+  await using cluster = await startTiered(bucket, ["a"]);
+  await write(cluster, "orders", "b");
+  await copyAll(cluster);
+  const lost = bucket.files("manifests").at(-1)!;
+  rmSync(lost);
+  await (await bucket.restore())[Symbol.asyncDispose]();
+  await write(cluster, "orders", "c");
+  const { fenceReason, problem } = await afterRounds(cluster);
+  expect([fenceReason, problem]).toEqual(["foreign", expect.stringContaining(`begins with "manifests/${basename(lost)}"`)]);
+  remove(bucket.files("manifests").filter((path) => path >= lost));
+  await writeToBucket(cluster, "d");
+  expect(await recordsInBucket(bucket)).toEqual(["0:a", "1:b", "2:c", "3:d"]);
+});
+
 /** Returns a bucket with "a", "b" and "c", and a copy of it that has the objects of "a", but only those of these kinds. */
 async function unfinishedCopy(kinds: readonly ("packs" | "manifests")[]) {
   const [bucket, half] = [newBucket(), newBucket()];
@@ -253,8 +279,10 @@ test("a restore stops if a copy to its bucket replaces its manifest", async () =
   await expect(cluster.start(1, settings)).rejects.toThrow("restore again on other, empty disks");
 });
 
-test("a rescue of old disks keeps their fence, and the records that only they have", async () => {
-  await using cluster = await startTiered(newBucket(), ["a"], 3);
+test.each(["fenced", "without a bucket"])("a rescue of old disks that have run %s keeps the records that only they have", async (how) => {
+  const [bucket, empty] = [newBucket(), newBucket()];
+  await using cluster = await startTiered(bucket, ["a"], 3);
+  const changeMount = () => how === "fenced" || swap(bucket, empty);
   const restartAll = async <T>(meanwhile: () => Promise<T> | T): Promise<T> => {
     destroy(cluster);
     const result = await meanwhile();
@@ -263,12 +291,16 @@ test("a rescue of old disks keeps their fence, and the records that only they ha
   };
   const useOldDisks = await restartAll(() => Promise.all([1, 2, 3].map((id) => cluster.copyDisk(id))));
   await writeToBucket(cluster, "b", "c");
-  await restartAll(() => useOldDisks.forEach((useOldDisk) => useOldDisk()));
+  await restartAll(() => {
+    for (const useOldDisk of useOldDisks) useOldDisk();
+    changeMount();
+  });
   await afterRounds(cluster);
   await write(cluster, "orders", "x", "y", "z");
   const survivor = cluster.node(cluster.controllerId).controller.image.topics.get("orders")!.partitions[0]!.leader;
   await cluster.until(({ index }) => index >= cluster.node(cluster.controllerId).controller.image.index);
   destroy(cluster);
+  changeMount();
   const io = { ...createMemoryIo({ onFatal: (_, why) => void cluster.failures.push(why) }), disk: cluster.disk(survivor) };
   expect((await planRescue(io, DIRECTORY)).bucketUrl).toStartWith("file://");
   await rescue(io, DIRECTORY);
@@ -570,6 +602,28 @@ test("records that a clock in the future has let expire are reported, and stay u
   await restoreTopic(cluster, { topic: "orders", as: "restored" });
   expect(await read(cluster, "restored")).toEqual(["0:a"]);
   await output(cluster, "bucket confirm --yes");
+  expect(await afterRounds(cluster)).toMatchObject({ lostTopicCount: 0 });
+});
+
+test("the same is reported if the store refuses all requests while the clock is wrong", async () => {
+  await using cluster = await newBucket().start({}, withOrders);
+  await writeRounds(cluster, "orders", "a");
+  {
+    using _ = spyOn(DirectoryStore.prototype, "get").mockRejectedValue(new IoFailed("read", "RequestTimeTooSkewed", "EACCES"));
+    await restart(cluster, () => cluster.setClockAhead(1, 365 * DAY_MS));
+    while (replicaOn(cluster, 1).logStartOffset === 0) await cluster.passTime(HOUR_MS).then(() => round(cluster));
+    await cluster.stop(1);
+  }
+  cluster.setClockAhead(1, 0);
+  await cluster.start(1);
+  expect(await afterRounds(cluster)).toMatchObject({ lostTopicCount: 1 });
+  await restoreTopic(cluster, { topic: "orders", as: "restored" });
+  expect(await read(cluster, "restored")).toEqual(["0:a"]);
+
+  valueOf(await bucketOf(cluster).confirm(null, deadlineOf(cluster)));
+  await using admin = await adminOf(cluster);
+  await writeRounds(cluster, "orders", "b");
+  expect(await admin.deleteRecords([{ topic: "orders", partition: 0, offset: 2 }])).toMatchObject([{ ok: true }]);
   expect(await afterRounds(cluster)).toMatchObject({ lostTopicCount: 0 });
 });
 

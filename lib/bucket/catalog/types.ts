@@ -192,8 +192,11 @@ export interface ManifestHeader {
   /** The manifests whose changes `bucket take-over` has undone. */
   readonly abandoned?: readonly (readonly [first: number, last: number])[];
   readonly clusterId: Uuid;
-  /** The Raft term of the controller, and a random id of its process. Absent in the manifest with which a restore takes over. */
-  readonly writer?: { readonly term: number; readonly id: Uuid };
+  /**
+   * The Raft term of the controller, the id of that term's `TermStart`, and a random id of its process. Absent in the manifest with which a
+   * restore takes over.
+   */
+  readonly writer?: { readonly term: number; readonly termId?: number; readonly id: Uuid };
   /** Absent before the first complete copy, and in the manifests of older versions. */
   readonly complete?: Completeness;
 }

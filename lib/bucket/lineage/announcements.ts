@@ -44,7 +44,12 @@ export class Announcements {
 
   /** Notes that the bucket has manifests that were not announced, so that a rescue does not take them for ones that it has missed. */
   async noteAhead(): Promise<void> {
-    if (this.#isSupported) await this.#change({ isAhead: true });
+    if (this.#isSupported) await this.#change({ isAhead: true, isRescued: false });
+  }
+
+  /** See `BucketImage.offlineExpiryMs`. */
+  async noteOfflineExpiry(offlineExpiryMs: number): Promise<void> {
+    if (this.#isSupported) await this.#change({ offlineExpiryMs });
   }
 
   async #announce(number: number, changes: Partial<BucketImage>): Promise<number | undefined> {

@@ -6,12 +6,14 @@ import type { Catalog, Draft } from "../catalog/catalog.ts";
 import { type Change, type Completeness, type ManifestHeader, manifestOfPack } from "../catalog/types.ts";
 import { StepFailed } from "../errors.ts";
 import { repeatsOf } from "../recovery/repeats.ts";
-import type { Loaded } from "./load.ts";
+import { latestHeader, type Loaded } from "./load.ts";
 import { checksumOf, encodeHeader, encodeManifest, HEADER_AT } from "./manifest.ts";
 import { manifestKey, type Store } from "./store.ts";
 
 /** Number of takeovers that a header remembers. */
 const TAKEOVERS_MAX = 16;
+
+type FormerOwners = NonNullable<ManifestHeader["formerOwners"]>;
 
 export interface Author extends Pick<ManifestHeader, "ownerId" | "clusterId" | "writer"> {
   /** Returns the id of the next manifest. @param previous the latest manifest that can be read. */
@@ -22,7 +24,7 @@ export class ManifestLog {
   readonly catalog: Catalog;
   readonly #store: Store;
   readonly #author: Author;
-  readonly #formerOwners: NonNullable<ManifestHeader["formerOwners"]>;
+  readonly #formerOwners: FormerOwners;
   /** The run time minus the monotonic time. */
   readonly #runOffsetMs: number;
   #abandoned: NonNullable<ManifestHeader["abandoned"]>;
@@ -42,7 +44,7 @@ export class ManifestLog {
     this.#latest = latest;
     this.#abandoned = latest?.abandoned ?? [];
     const owners = latest === null ? [] : [...latest.formerOwners ?? [], [latest.ownerId, lastNumber] as const];
-    this.#formerOwners = owners.filter(([owner]) => owner !== author.ownerId).slice(-TAKEOVERS_MAX);
+    this.#formerOwners = withinLimit(owners.filter(([owner]) => owner !== author.ownerId));
     const runMs = [latest, ...catalog.snapshots].reduce((max, one) => Math.max(max, one?.runMs ?? 0), 0);
     this.#runOffsetMs = runMs - store.io.clock.mono();
     this.#complete = catalog.header?.complete;
@@ -113,7 +115,7 @@ export class ManifestLog {
     if (latest === null) return true;
     const expected = encodeHeader(latest);
     if (await store.manifestHas(latest.number, HEADER_AT, expected)) return true;
-    if (await this.#hasLatestPack()) return false;
+    if (await this.#hasLatestPack() && !await this.#hasOtherOwner()) return false;
     throw new StepFailed(`"${store.url}" no longer has "${manifestKey(latest.number)}". Check that the address leads to the right place`);
   }
 
@@ -122,6 +124,14 @@ export class ManifestLog {
     const written = this.catalog.packs.values().filter(({ name, isDamaged }) => !isDamaged && manifestOfPack(name) <= this.#lastNumber);
     const pack = written.reduce((latest, { name }) => name > latest ? name : latest, "");
     return pack !== "" && await this.#store.readPack({ pack, position: 0, bytes: 1 }, (bytes) => bytes) !== null;
+  }
+
+  /** A restore takes the number of a manifest that has vanished. */
+  async #hasOtherOwner(): Promise<boolean> {
+    const found = await latestHeader(this.#store, await this.#store.listManifests());
+    if (found === null) return false;
+    const isOfPredecessor = this.#formerOwners.some(([owner, lastNumber]) => owner === found.ownerId && found.number <= lastNumber);
+    return found.number > this.#lastNumber || found.ownerId !== this.#author.ownerId && !isOfPredecessor;
   }
 
   async #create(snapshotNumber: number, changes: () => Iterable<Change>): Promise<void> {
@@ -145,4 +155,11 @@ export class ManifestLog {
     this.#lastNumber = number;
     this.#latest = header;
   }
+}
+
+/** Forgets the owner with the fewest manifests, except for the latest. So a node that restores in a loop cannot displace the real owner. */
+function withinLimit(owners: FormerOwners): FormerOwners {
+  if (owners.length <= TAKEOVERS_MAX) return owners;
+  const counts = owners.slice(0, -1).map(([, lastNumber], at) => lastNumber - (owners[at - 1]?.[1] ?? 0));
+  return owners.toSpliced(counts.lastIndexOf(Math.min(...counts)), 1);
 }

@@ -8,14 +8,14 @@ import { type Context, isController, log, STEP_MS, undoMs } from "../context.ts"
 import { problemOf, StepFailed } from "../errors.ts";
 import { Announcements } from "../lineage/announcements.ts";
 import { lackOf, withKnownManifests } from "../lineage/missing.ts";
-import { readOwnCatalog, unlessExpired } from "../lineage/own_catalog.ts";
+import { readFenceReason, readOwnCatalog, unlessExpired } from "../lineage/own_catalog.ts";
 import { reclaim } from "../lineage/reclaim.ts";
-import { fenceProblem, fenceReasonOf, isAbandoned, type Reader, replacesOwn } from "../lineage/standing.ts";
+import { fenceProblem, isAbandoned, type Reader } from "../lineage/standing.ts";
 import { surveyLogs } from "../logs.ts";
 import { Loop } from "../loop.ts";
 import type { Report } from "../messages.ts";
 import type { Damage } from "../objects/inspect.ts";
-import { latestHeader, loadCatalog, type Loaded, reloadCatalog, withLaterManifests } from "../objects/load.ts";
+import { loadCatalog, type Loaded, reloadCatalog, withLaterManifests } from "../objects/load.ts";
 import { decodeManifest } from "../objects/manifest.ts";
 import { type Author, ManifestLog } from "../objects/manifest_log.ts";
 import { packKey } from "../objects/store.ts";
@@ -28,7 +28,7 @@ import type { FenceReason } from "../types.ts";
 import { ReadBack } from "./read_back.ts";
 import { Round, RoundMemory } from "./round.ts";
 import { compareObjects, deleteExpired } from "./sweep.ts";
-import { noteEarlyExpiry } from "./wrong_clock.ts";
+import { CLOCK_ERROR_MS, noteEarlyExpiry } from "./wrong_clock.ts";
 
 /**
  * The part of `bucket.undo.ms` for which each of three steps may wait: the replacement of a wasteful pack, the next snapshot, and the
@@ -51,7 +51,7 @@ const randomId = ({ services: { io } }: Context): Uuid => uuidFromBytes(io.rando
 /** Returns the metadata for a bucket to which the cluster has not written yet. */
 export const newBucket = (context: Context): BucketImage => ({
   ...{ url: context.store.url, ownerId: randomId(context), isReadOnly: false, isRestoring: false, restoredManifest: 0 },
-  ...{ neededManifest: 0, neededChecksum: 0, announcedManifest: 0, announcedId: 0, isRescued: false, isAhead: false },
+  ...{ neededManifest: 0, neededChecksum: 0, announcedManifest: 0, announcedId: 0, isRescued: false, isAhead: false, offlineExpiryMs: 0 },
 });
 
 /** The state of one term as the controller. */
@@ -215,6 +215,7 @@ export class Writer {
       outcome = { problem: problemOf(io, error), hasBacklog: false };
     }
     if (this.#context.isClosed) return Infinity;
+    await this.#followExpiryTime(outcome.problem === null);
     if (takesOver) this.#takeoverRounds = this.#session === null ? this.#takeoverRounds - 1 : 0;
     const isUnfinished = this.#session === null && !await this.#whileNotWriting();
     this.#report(outcome.problem ?? this.#session?.sweepProblem ?? null);
@@ -223,6 +224,18 @@ export class Writer {
     const regularMs = startedAt + this.#intervalMs - io.clock.mono();
     if (isUnfinished) return Math.min(regularMs, RETRY_MS);
     return this.#failures === 0 ? regularMs : Math.min(regularMs, RETRY_MS * 2 ** (this.#failures - 1));
+  }
+
+  /** A store refuses a node whose clock is wrong. Retention continues, so the metadata keeps its time until a round has noted the deletions. */
+  async #followExpiryTime(hasNotedAll: boolean): Promise<void> {
+    const { io, controller } = this.#context.services;
+    const [notedMs, nowMs] = [controller.image.bucket?.offlineExpiryMs, expiryTime(io.clock)];
+    if (notedMs === undefined || (hasNotedAll ? notedMs - nowMs : nowMs - notedMs) <= CLOCK_ERROR_MS) return;
+    try {
+      await new Announcements(this.#context, controller.quorum().term).noteOfflineExpiry(hasNotedAll ? 0 : nowMs);
+    } catch (error) {
+      log("debug", "Cannot note the time of retention. The next round tries again", { cause: problemOf(io, error) });
+    }
   }
 
   #forget(): void {
@@ -278,7 +291,7 @@ export class Writer {
       if (this.#fenceReason === "ahead") await announcements.noteAhead();
       this.#lacking = new Set();
       this.#readable = this.#fenceReason === "foreign" ? null : await this.#catalogOfFenced(found, reader);
-      throw new StepFailed(fenceProblem(this.#fenceReason, store.url, found.latest));
+      throw new StepFailed(fenceProblem(this.#fenceReason, store.url, found.latest, reader.bucket));
     }
     [this.#readable, this.#ownCatalog] = [found.catalog, undefined];
     await this.#refuseUnfinishedCopy(found);
@@ -331,8 +344,10 @@ export class Writer {
   }
 
   #manifestLog(loaded: Loaded, term: number, announce: NonNullable<Author["announce"]>): ManifestLog {
-    const { bucket, clusterId } = this.#context.services.controller.image;
-    return new ManifestLog(this.#context.store, loaded, { ownerId: bucket!.ownerId, clusterId, writer: { term, id: this.#id }, announce });
+    const { bucket, clusterId, terms } = this.#context.services.controller.image;
+    const termId = terms.findLast((start) => start.term === term)?.id;
+    const writer = { term, ...termId !== undefined && { termId }, id: this.#id };
+    return new ManifestLog(this.#context.store, loaded, { ownerId: bucket!.ownerId, clusterId, writer, announce });
   }
 
   /** Call this after reading manifests, so that the metadata has their announcements. @throws {StepFailed} */
@@ -346,9 +361,7 @@ export class Writer {
   async #fenceReasonOf({ latest, lastNumber }: Loaded, reader: Reader): Promise<FenceReason | null> {
     const { services: { settings }, store } = this.#context;
     const isUnknown = lastNumber > 0 && reader.bucket?.url !== store.url;
-    const reason = latest !== null ? fenceReasonOf(latest, reader) : isUnknown ? "foreign" : null;
-    // A clone of the disks has continued a copy of the bucket.
-    if (reason === "ahead" && replacesOwn(await latestHeader(store, [reader.bucket!.neededManifest]), reader.bucket!)) return "foreign";
+    const reason = latest !== null ? await readFenceReason(this.#context, latest, reader) : isUnknown ? "foreign" : null;
     return settings.bucketRestoreCopy && reason !== "foreign" ? "copy-flag" : reason;
   }
 
@@ -398,7 +411,7 @@ export class Writer {
     const startedAt = io.clock.mono();
     // After this, the metadata is at least as new as in all earlier manifests.
     await controller.catchUp(io.deadlines.in("bucket.metadata", STEP_MS));
-    const draft = new Draft(catalog, io.clock.wall(), expiryTime(io.clock));
+    const draft = new Draft(catalog, io.clock.wall(), Math.max(expiryTime(io.clock), controller.image.bucket!.offlineExpiryMs));
     keepEarlyExpired(draft, manifests.runMs);
     const [checked, confirmed] = [[...this.#checkedPacks], [...this.#confirmed]];
     const [givenUp, lacking] = [new Set(this.#givenUp.keys()), new Set<Uuid>()];
@@ -541,7 +554,7 @@ function keepEarlyExpired(draft: Draft, nowRunMs: number): void {
   for (const topic of noteEarlyExpiry(draft, nowRunMs)) {
     log("warn", "Records were deleted while the clock was ahead, maybe too early. They count as lost, and stay in the bucket", {
       topic,
-      fix: '"barnabas bucket status" shows how to restore them',
+      fix: '"barnabas bucket status" shows how to restore them. Also check the offsets of idle groups, which may have expired',
     });
   }
 }

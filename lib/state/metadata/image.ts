@@ -125,11 +125,13 @@ export interface BucketImage {
   readonly isRescued: boolean;
   /** Set when the bucket was found to be newer than the disks. The logs may then have other records. The next announcement clears it. */
   readonly isAhead: boolean;
+  /** The latest time that retention has used while the bucket failed, at most an hour too early. 0 if there is none. */
+  readonly offlineExpiryMs: number;
 }
 
 /** Returns the fields that need version level 7, or nothing if none is set. */
-export function lineageParts({ neededChecksum, announcedManifest, announcedId, isRescued, isAhead }: BucketImage) {
-  const parts = [neededChecksum, announcedManifest, announcedId, isRescued, isAhead];
+export function lineageParts({ neededChecksum, announcedManifest, announcedId, isRescued, isAhead, offlineExpiryMs }: BucketImage) {
+  const parts = [neededChecksum, announcedManifest, announcedId, isRescued, isAhead, offlineExpiryMs];
   return parts.some(Boolean) ? parts : [];
 }
 
@@ -138,6 +140,9 @@ export const TERMS_MAX = 64;
 
 /** The first entry of a Raft term. The random `id` tells two leaders apart that have used the same term (decision 95). */
 export type TermStart = Readonly<Record<"index" | "term" | "id" | "wallMs", number>>;
+
+/** The time of the term that a rescue begins. As the latest possible one, it lets this branch win against any that the lost nodes have. */
+export const RESCUE_WALL_MS = Number.MAX_SAFE_INTEGER;
 
 /** Types of resources with settings. A broker resource with an empty name holds the defaults for all brokers. */
 export type ConfigResourceType = "topic" | "broker" | "group" | "client-metrics";

@@ -156,6 +156,7 @@ export const bucketChanged = message({
     announcedId: tagged(3, 0, int64, 0),
     isRescued: tagged(4, 0, bool, false),
     isAhead: tagged(5, 0, bool, false),
+    offlineExpiryMs: tagged(6, 0, int64, 0),
   },
 });
 

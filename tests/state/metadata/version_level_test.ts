@@ -33,7 +33,7 @@ test('each tagged field of a record has a version level. See "Change a format" i
   const source = readFileSync(new URL("../../../lib/state/metadata/schemas.ts", import.meta.url), "utf8");
   const fieldsByLevel = [["elr", "uncleanEpoch", "neverInSync", "directoryId"], ["adding", "removing"], [], [], ["neededManifest"], [
     "doubtful",
-  ], ["neededChecksum", "announcedManifest", "announcedId", "isRescued", "isAhead"]];
+  ], ["neededChecksum", "announcedManifest", "announcedId", "isRescued", "isAhead", "offlineExpiryMs"]];
   expect(Array.from(source.matchAll(/(\w+): tagged\(/g), ([, name]) => name).sort()).toEqual(fieldsByLevel.flat().sort());
 });
 

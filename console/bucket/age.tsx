@@ -4,7 +4,7 @@ import { formatDuration, type Responses, Stat } from "../ui/mod.ts";
 const WITHOUT_AGE = {
   "restoring": ["Restoring", "the whole cluster"],
   "read-only": ["Read-only", "changes reach no bucket"],
-  "fenced": ["Fenced", "another cluster writes there"],
+  "fenced": ["Fenced", "this cluster does not write there"],
 } as const;
 
 export function AgeStat({ health: { state, ageMs, lagMs } }: { readonly health: Responses.BucketStatus["health"] }) {

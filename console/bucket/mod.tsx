@@ -116,6 +116,7 @@ function Verification({ state, failure, startedAtMs, checkedBytes, totalBytes, d
 }
 
 function Figures({ health, undoMs, contents }: Status) {
+  const hasLoss = health.lostTopicCount > (health.lackingTopicCount ?? 0);
   return (
     <Stats>
       <AgeStat health={health} />
@@ -126,7 +127,9 @@ function Figures({ health, undoMs, contents }: Status) {
           </Stat>
           <Stat label="Size" hint={`in ${plural(contents.objectCount, "object")}`}>{formatBytes(contents.bytes)}</Stat>
           <Stat label="Topics" hint="with internal">{formatCount(contents.topicCount)}</Stat>
-          <Stat label="Deletions stay" hint="bucket.undo.ms">{formatDuration(undoMs)}</Stat>
+          <Stat label="Deletions stay" hint={hasLoss ? "the cluster has lost records" : "bucket.undo.ms"}>
+            {hasLoss ? "Until you confirm" : formatDuration(undoMs)}
+          </Stat>
         </>
       )}
     </Stats>

@@ -7,10 +7,12 @@ export interface Clock {
   wall(): number;
   /** The wall time that a majority of the nodes has reached, or 0 if it is unknown. Only in a cluster: call `expiryTime` instead. */
   agreed?(): number;
+  /** The latest time that the clock of the bucket allows, or Infinity. Only on a node with a bucket: call `expiryTime` instead. */
+  latest?(): number;
 }
 
-/** Returns the time by which data expires. In a cluster, one wrong clock cannot advance it (decision 92). */
-export const expiryTime = (clock: Clock): number => clock.agreed?.() ?? clock.wall();
+/** Returns the time by which data expires. In a cluster, or with a bucket in S3, one wrong clock cannot advance it (decision 92). */
+export const expiryTime = (clock: Clock): number => clock.agreed?.() ?? Math.min(clock.wall(), clock.latest?.() ?? Infinity);
 
 export interface Timer {
   cancel(): void;

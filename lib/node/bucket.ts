@@ -11,6 +11,8 @@ import { SettingsRefused, type StartAttempt } from "./start_attempt.ts";
 /** Time for which a start repeats its check after temporary failures of the store, and the pause in between. */
 const CHECK_MS = 30_000;
 const RETRY_MS = 1_500;
+/** The largest difference between two clocks that S3 accepts. */
+const CLOCK_SKEW_MS = 900_000;
 const TEMPORARY_CODES = ["EAGAIN", "ECONNRESET", "ECONNREFUSED", "EIO"];
 
 const log = logOf("node");
@@ -21,14 +23,23 @@ interface Start {
   readonly tuning?: { readonly bucket?: Partial<BucketLimits> };
 }
 
-/** Returns a function that creates the node's bucket, or null if it has none. @throws {SettingsRefused} */
-export async function openBucket({ io, settings, tuning }: Start): Promise<(services: Services) => NodeBucket | null> {
+interface OpenedBucket {
+  /** Has a clock whose `expiryTime` stays near the time of the store. */
+  readonly io: Io;
+  /** Returns null if the node has no bucket. */
+  createBucket(services: Services): NodeBucket | null;
+}
+
+/** @throws {SettingsRefused} */
+export async function openBucket({ io, settings, tuning }: Start): Promise<OpenedBucket> {
   const { bucketUrl: url, bucketEncryption: algorithm, bucketKmsKeyId: kmsKeyId } = settings;
-  if (url === "") return () => null;
+  if (url === "") return { io, createBucket: () => null };
   const encryption = { algorithm: algorithm as "AES256" | "aws:kms", ...kmsKeyId !== "" && { kmsKeyId } };
   const objects = await io.openObjectStore({ url, ...algorithm !== "default" && { encryption } }).catch(refuse);
   const { NodeBucket } = await import("../bucket/mod.ts");
-  return (services) => new NodeBucket(services, objects, tuning?.bucket ?? {});
+  const latest = () => (objects.serverTime?.() ?? Infinity) + CLOCK_SKEW_MS;
+  const clock = { mono: () => io.clock.mono(), wall: () => io.clock.wall(), latest };
+  return { io: { ...io, clock }, createBucket: (services) => new NodeBucket(services, objects, tuning?.bucket ?? {}) };
 }
 
 export function mayBeginTiering({ bucketUrl }: BrokerSettings, image: MetadataImage, { name }: TopicImage): boolean {

@@ -240,10 +240,10 @@ async function start(options: NodeOptions, remedy: Remedy): Promise<RunningNode>
     const memory = new MemoryBudget(memoryLimit(plan.settings, options.io), options.io.deadlines);
     const early: EarlyContext = { ...options, ...plan, attempt, memory, tls: new NodeTls(options.io, options.config) };
     await loadCertificates(early);
-    const createBucket = await openBucket(early);
+    const { io, createBucket } = await openBucket(early);
     const facts = new FactCollector(early.io, early.settings);
     const http = await openHttpListeners(early, facts);
-    const context = await takeSeat(early, facts);
+    const context = await takeSeat({ ...early, io }, facts);
     const { storage, topicNames } = await openDataDirectory(context, remedy, facts);
     const links = await connectToCluster(context, storage, facts);
     const { controller, rules } = await startController(context, storage, links, topicNames);

@@ -2,7 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { IoFailed } from "../../lib/io/mod.ts";
+import { IoFailed, type ObjectStore } from "../../lib/io/mod.ts";
 import { createMemoryIo } from "../../lib/io/memory/mod.ts";
 import { DirectoryStore } from "../../lib/io/real/objects/directory.ts";
 import { planRescue, rescue } from "../../lib/node/mod.ts";
@@ -584,6 +584,13 @@ test.each([-2 * DAY_MS, 2 * DAY_MS])("a clock that is wrong by %d ms for a momen
   expect(await read(cluster, "orders")).toEqual(["0:a"]);
 });
 
+/** Gives all directories a clock, as if they were servers. */
+function withServerTime(serverTime: () => number): Disposable {
+  const stores: ObjectStore = DirectoryStore.prototype;
+  stores.serverTime = serverTime;
+  return { [Symbol.dispose]: () => delete stores.serverTime };
+}
+
 /** Restarts the node with another clock, and lets its retention work. */
 async function restartWithClock(cluster: TestCluster, aheadMs: number): Promise<void> {
   await restart(cluster, () => cluster.setClockAhead(1, aheadMs));
@@ -605,11 +612,11 @@ test("records that a clock in the future has let expire are reported, and stay u
   expect(await afterRounds(cluster)).toMatchObject({ lostTopicCount: 0 });
 });
 
-test("the same is reported if the store refuses all requests while the clock is wrong", async () => {
+test("such records are also reported if the bucket fails while the clock is wrong", async () => {
   await using cluster = await newBucket().start({}, withOrders);
   await writeRounds(cluster, "orders", "a");
   {
-    using _ = spyOn(DirectoryStore.prototype, "get").mockRejectedValue(new IoFailed("read", "RequestTimeTooSkewed", "EACCES"));
+    using _ = spyOn(DirectoryStore.prototype, "get").mockRejectedValue(new IoFailed("read", "manifests", "EIO"));
     await restart(cluster, () => cluster.setClockAhead(1, 365 * DAY_MS));
     while (replicaOn(cluster, 1).logStartOffset === 0) await cluster.passTime(HOUR_MS).then(() => round(cluster));
     await cluster.stop(1);
@@ -625,6 +632,23 @@ test("the same is reported if the store refuses all requests while the clock is 
   await writeRounds(cluster, "orders", "b");
   expect(await admin.deleteRecords([{ topic: "orders", partition: 0, offset: 2 }])).toMatchObject([{ ok: true }]);
   expect(await afterRounds(cluster)).toMatchObject({ lostTopicCount: 0 });
+});
+
+test("nothing expires by a clock that is ahead of the clock of the store", async () => {
+  let storeAheadMs = 0;
+  using _ = withServerTime(() => Date.now() + storeAheadMs);
+  await using cluster = await newBucket().start({}, withOrders);
+  await using admin = await adminOf(cluster);
+  await write(cluster, "orders", "a");
+  await admin.alterGroupOffsets("idle", [{ topic: "orders", partition: 0, offset: 1 }]);
+  const leftAfterAnHour = async () => {
+    for (let count = 0; count < 6; count++) await cluster.passTime(HOUR_MS / 6).then(() => copyAll(cluster));
+    return { recordCount: 1 - replicaOn(cluster, 1).logStartOffset, offsetCount: (await admin.listGroupOffsets("idle")).length };
+  };
+  await restart(cluster, () => cluster.setClockAhead(1, 365 * DAY_MS));
+  expect(await leftAfterAnHour()).toEqual({ recordCount: 1, offsetCount: 1 });
+  storeAheadMs = 366 * DAY_MS;
+  expect(await leftAfterAnHour()).toEqual({ recordCount: 0, offsetCount: 0 });
 });
 
 test("a clock in the past does not make a deletion look like a loss", async () => {

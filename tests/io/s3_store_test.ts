@@ -38,6 +38,16 @@ objectStoreContract("the S3 client", (name) => open({}, { url: `s3://bucket/a=b+
   for (const key of keys) s3.objects.set(`a=b+c&d/${name}/${key}`, new Uint8Array());
 });
 
+test("the S3 client knows the time of the server, also from a refusal", async () => {
+  let monoMs = io.clock.mono();
+  const store = await open({}, {}, { mono: () => monoMs, wall: () => io.clock.wall() });
+  expect(store.serverTime!()).toBeNull();
+  s3.faults.push(errorReply(403, "RequestTimeTooSkewed", "", { date: "Mon, 01 Jan 2001 00:00:00 GMT" }));
+  await failure(put(store));
+  monoMs += 5_000.5;
+  expect(store.serverTime!()).toBe(Date.UTC(2001, 0, 1, 0, 0, 5));
+});
+
 test("the S3 client repeats a request a few times after temporary errors", async () => {
   const store = await open();
   s3.faults.push(errorReply(503, "SlowDown"), disconnect, errorReply(409, "ConditionalRequestConflict"));

@@ -46,6 +46,8 @@ const GIVE_UP_ROUNDS = 5;
 /** A busy cluster may write the next manifest first. */
 const TAKEOVER_ROUNDS = 10;
 
+const ABANDONED_COPY = '"bucket take-over" has put aside the state that this copy relies on. Make a new copy on other, empty disks';
+
 const randomId = ({ services: { io } }: Context): Uuid => uuidFromBytes(io.random("bucket").bytes(16));
 
 /** Returns the metadata for a bucket to which the cluster has not written yet. */
@@ -226,7 +228,7 @@ export class Writer {
     return this.#failures === 0 ? regularMs : Math.min(regularMs, RETRY_MS * 2 ** (this.#failures - 1));
   }
 
-  /** A store refuses a node whose clock is wrong. Retention continues, so the metadata keeps its time until a round has noted the deletions. */
+  /** Retention continues while rounds fail. So the metadata keeps its time until a round has noted the deletions: see `noteEarlyExpiry`. */
   async #followExpiryTime(hasNotedAll: boolean): Promise<void> {
     const { io, controller } = this.#context.services;
     const [notedMs, nowMs] = [controller.image.bucket?.offlineExpiryMs, expiryTime(io.clock)];
@@ -266,6 +268,7 @@ export class Writer {
       const { catalog, latest } = await this.#load();
       this.#readable = isAbandoned(controller.image.bucket!, latest) ? new Catalog() : catalog;
       problem = await this.#tiers.followOriginal(this.#readable, givenUp, lacking);
+      if (this.#readable !== catalog) problem = ABANDONED_COPY;
       this.#lacking = lacking;
       this.#givenUp.clear();
     } catch (error) {

@@ -25,6 +25,8 @@ export interface StoredObject {
 export interface ObjectStore {
   /** The URL in a normal form, without a slash at its end. It has no secrets. */
   readonly url: string;
+  /** Returns the time of the server, continued from its latest response, or null before the first one. Absent if there is no server. */
+  serverTime?(): number | null;
   /** Stores an object durably, as a whole or not at all. The caller must never change `bytes` again if the call rejects. */
   put(key: string, bytes: Uint8Array, deadline: Deadline): Promise<void>;
   /**

@@ -38,6 +38,10 @@ export class S3Store implements ObjectStore {
     return this.#write(key, bytes, deadline, true);
   }
 
+  serverTime(): number | null {
+    return this.#client.serverTime();
+  }
+
   close(): void {
     this.#client.calls.close();
   }

@@ -47,6 +47,8 @@ export class S3Client {
   /** The key for each secret, day and region. It saves four of the five HMACs of a signature. */
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   #region: string;
+  /** The time in the latest response minus the monotonic time. */
+  #serverOffsetMs: number | null = null;
 
   /** @throws {IoFailed} if the environment is invalid. */
   constructor(url: string, bucket: string, machine: Machine) {
@@ -69,6 +71,10 @@ export class S3Client {
       throw invalid(`AWS_CA_BUNDLE must name a readable file (${(error as NodeJS.ErrnoException).code})`);
     }
     this.#credentials = new CredentialSource(machine, this.#region, this.#trust.tls);
+  }
+
+  serverTime(): number | null {
+    return this.#serverOffsetMs === null ? null : Math.floor(this.#serverOffsetMs + this.#machine.clock.mono());
   }
 
   async send<T>(request: S3Request<T>, deadline: Deadline): Promise<T> {
@@ -110,6 +116,8 @@ export class S3Client {
       const body = request.body as Uint8Array<ArrayBuffer> | undefined ?? null;
       // A redirect could pass the session token and the records to another server.
       const response = await fetch(url, { method, headers: signed.headers, body, signal, redirect: "manual", ...this.#trust });
+      const serverMs = Date.parse(response.headers.get("date") ?? "");
+      if (!Number.isNaN(serverMs)) this.#serverOffsetMs = serverMs - this.#machine.clock.mono();
       if (response.ok) return await request.read(response, (xml) => refusalOf(response.status, xml, permission, secrets));
       const xml = new TextDecoder().decode(await readPart(response, 0, ERROR_BYTES_MAX));
       const result = request.expected?.(response.status, textOf(xml, "Code"));

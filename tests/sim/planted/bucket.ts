@@ -43,7 +43,7 @@ export const PLANTED: readonly PlantedBug[] = [
     "if (isCreated || number > 0) return true;",
     150,
   ),
-  planted("deleted records stay in shared packs", "upload/plan.ts", "isDamaged || wastefulSinceMs + delayMs <= nowMs", "isDamaged", 40),
+  planted("deleted records stay in shared packs", "upload/plan.ts", "isDamaged || hasWaited(wastefulSinceMs)", "isDamaged", 40),
   planted(
     "one wrong reply counts as damage",
     "objects/store.ts",

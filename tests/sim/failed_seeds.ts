@@ -20,6 +20,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
   bucket: [
     92,
     7100012,
+    8100102,
     243,
     104,
     1798642558433,

@@ -13,6 +13,9 @@ export function repeatsOf(changes: readonly Change[], { header, topics, entries,
         return topics.get(change.metadata.topicId)?.metadata === change.metadata ? [change] : [];
       case "deletion":
         return rare.has(change.deletion) ? [change] : [];
+      case "lossConfirmed":
+        // It must not confirm a later loss.
+        return deletions.some(({ kind, metadata }) => kind === "lost" && metadata.topicId === change.topicId) ? [] : [change];
       case "pack":
         // They show whether packs are missing too.
         return manifestOfPack(change.pack.name) === header!.number ? [{ type: "pack", pack: packs.get(change.pack.name)! }] : [];

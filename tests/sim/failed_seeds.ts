@@ -40,6 +40,7 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
     760142,
   ],
   tiering: [
+    8200126,
     27,
     83,
     158,

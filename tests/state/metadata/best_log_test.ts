@@ -138,6 +138,8 @@ test.each<[string, LogEnd, LogEnd, number, number]>([
   ["a later epoch beats a longer log", log(1, 9), log(2, 5), 3, 3],
   ["an intact log beats an equal damaged one", log(1, 5, true), log(1, 5), 3, 3],
   ["a longer damaged log wins only an unclean election", log(1, 9, true), log(1, 5), 3, 2],
+  ["an emptied log without epochs beats a shorter one, unless the election is unclean", log(0, 11), log(-1, 16), 3, 2],
+  ["an emptied log loses to one that continues it", log(-1, 16), log(0, 17), 3, 3],
   ["the order of the replicas decides a tie", log(1, 5), log(1, 5), 2, 2],
 ])("bestLog(): %s", (_, second, third, winner, uncleanWinner) => {
   const { register, state, image } = crashedDuringMaintenance();

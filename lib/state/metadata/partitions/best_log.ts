@@ -28,5 +28,14 @@ export function bestLog(image: MetadataImage, partition: PartitionImage, compari
   if (comparison.partitionEpoch !== partition.partitionEpoch || logs.length < (isUnclean ? asked.length : COMPARED_LOGS_MIN)) return null;
   // If an eligible log is damaged, it is on the one bad disk, and any other has all committed records.
   const [first, second] = isUnclean ? [byEnd, byDamage] : [byDamage, byEnd];
-  return logs.sort((a, b) => first(a, b) || second(a, b))[0]?.id ?? null;
+  const endMin = isUnclean ? 0 : committedEnd(logs);
+  return logs.filter(({ endOffset }) => endOffset >= endMin).sort((a, b) => first(a, b) || second(a, b))[0]?.id ?? null;
+}
+
+/**
+ * A follower empties its log if the leader has deleted the next records, or has them only in the bucket. The log then knows no epoch, but
+ * all offsets before its end are committed. Returns the highest such end, or 0.
+ */
+function committedEnd(logs: readonly LogEnd[]): number {
+  return Math.max(0, ...logs.filter(({ epoch, isDamaged }) => epoch < 0 && !isDamaged).map(({ endOffset }) => endOffset));
 }

@@ -125,11 +125,15 @@ async function readOffsets(client: Client): Promise<void> {
       const deadline = io.deadlines.in("read offsets", 10_000);
       const node = await cluster.coordinator("group", groupId, deadline);
       const request = { requireStable: true, groups: [{ groupId, topics: [{ name: TOPIC, topicId: ZERO_UUID, partitionIndexes: [0] }] }] };
-      const [group] = (await cluster.call(node, OffsetFetch, request, { deadline, minVersion: 8, maxVersion: BY_NAME_MAX })).groups;
-      const error = errorName(group!.errorCode || group!.topics[0]!.partitions[0]!.errorCode);
-      if (error === "NONE") return;
-      cluster.forgetCoordinator("group", groupId);
-      throw new KafkaError(error, "Cannot read committed offsets");
+      try {
+        const [group] = (await cluster.call(node, OffsetFetch, request, { deadline, minVersion: 8, maxVersion: BY_NAME_MAX })).groups;
+        const error = errorName(group!.errorCode || group!.topics[0]!.partitions[0]!.errorCode);
+        if (error !== "NONE") throw new KafkaError(error, "Cannot read committed offsets");
+      } catch (error) {
+        // The coordinator may have moved, or left the cluster.
+        cluster.forgetCoordinator("group", groupId);
+        throw error;
+      }
     });
   }
   await cluster.close();

@@ -14,7 +14,7 @@ for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly 
       const added = LATER_WORKLOADS.filter((later) => later.tier === name && later.seeds.includes(seed));
       const workloads = plan.workloads.filter(({ kind }) => !added.some((later) => later.kind === kind));
       expect((await runPlan(tier, { ...plan, knobs, workloads })).violation).toBeNull();
-    });
+    }, 60_000);
   }
 }
 

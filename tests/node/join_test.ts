@@ -79,7 +79,10 @@ test("a first node that has lost its data and starts a cluster with the same id 
   await createTopic(cluster, "orders", [[2]]);
   cluster.kill(1);
   cluster.replaceDisk(1);
+  // If node 2 connects during the start, the start is refused instead. The next test covers that.
+  const reconnect = cluster.isolate(2);
   const { controller } = await cluster.start(1);
+  reconnect();
   await log.until("belong to two clusters that were started separately");
   expect([controller.image.nodes.size, cluster.node(2).controller.image.topics.has("orders")]).toEqual([1, true]);
 });

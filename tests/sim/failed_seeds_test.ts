@@ -1,12 +1,20 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { runPlan, type TierName, TIERS } from "../../lib/sim/mod.ts";
+import { formatScript, parseScript, type Plan, runPlan, type TierName, TIERS } from "../../lib/sim/mod.ts";
 import { sweepOf } from "../support/seeds.ts";
 import { FAILED_SEEDS, LATER_KNOBS, LATER_WORKLOADS } from "./failed_seeds.ts";
 
+const textOf = (plan: Plan): string => formatScript({ why: "", plan });
+
+/** The plans that `scripts_test.ts` runs. */
+const scripts = new Set<string>();
+for await (const path of new Bun.Glob("*/*.json").scan({ cwd: join(import.meta.dir, "scripts"), absolute: true })) {
+  scripts.add(textOf(parseScript(await Bun.file(path).text()).plan));
+}
+
 for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly number[]][]) {
   const tier = await TIERS[name]!();
-  for (const seed of sweepOf(seeds)) {
+  for (const seed of sweepOf(seeds).filter((seed) => !scripts.has(textOf(tier.plan(seed))))) {
     test(`${name} has no violation with seed ${seed}, which failed before`, async () => {
       const plan = tier.plan(seed);
       const knobs = { ...plan.knobs };

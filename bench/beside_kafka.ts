@@ -3,14 +3,14 @@
  * each, and the brokers are measured in turn. Barnabas syncs every batch before it acknowledges it; Kafka runs with its defaults and does
  * not. Both are warmed up first, because memory that is used for the first time is slow on virtual machines.
  */
-import { type Rival, startBarnabas, startKafka } from "./support/brokers.ts";
+import { type Rival, startBarnabas, startKafka } from "../tests/support/processes/brokers.ts";
 import { type LoadGenerator, loadGenerator, type ProduceLoad } from "./support/librdkafka.ts";
 import { fillPageCache } from "./support/page_cache.ts";
-import { cpuMicros, residentMib } from "./support/process_stats.ts";
+import { cpuMicros, residentMib } from "../tests/support/processes/process_stats.ts";
 import { quietDisk } from "./support/quiet_disk.ts";
 import { rawLatency } from "./support/raw_latency.ts";
 import { type Figure, median, printTable } from "./support/table.ts";
-import { createTopics } from "./support/wire.ts";
+import { createTopics } from "../tests/support/processes/wire.ts";
 
 const ROUNDS = 3;
 

@@ -6,11 +6,11 @@ import { mkdtemp, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { type Rival, startBarnabas } from "./support/brokers.ts";
+import { type Rival, startBarnabas } from "../tests/support/processes/brokers.ts";
 import { frameFile, removeFrameFiles, send } from "./support/frames.ts";
-import { cpuMicros } from "./support/process_stats.ts";
+import { cpuMicros } from "../tests/support/processes/process_stats.ts";
 import { type Figure, median, printTable } from "./support/table.ts";
-import { createTopics, produceFrame } from "./support/wire.ts";
+import { createTopics, produceFrame } from "../tests/support/processes/wire.ts";
 
 const ROUNDS = 3;
 const FRAMES = 2_000;

@@ -12,12 +12,12 @@ import { freemem, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { buildPackage } from "../scripts/build_package.ts";
-import { node, nodePackage } from "../tests/compat/support/install.ts";
-import { mustRun } from "../tests/compat/support/process.ts";
-import { startBarnabas } from "./support/brokers.ts";
+import { node, nodePackage } from "../tests/support/processes/install.ts";
+import { mustRun } from "../tests/support/processes/process.ts";
+import { startBarnabas } from "../tests/support/processes/brokers.ts";
 import { type LoadGenerator, loadGenerator } from "./support/librdkafka.ts";
 import { type Figure, median, printTable } from "./support/table.ts";
-import { createTopics } from "./support/wire.ts";
+import { createTopics } from "../tests/support/processes/wire.ts";
 
 const ROUNDS = 3;
 const PARTITIONS = 3;

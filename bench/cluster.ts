@@ -4,14 +4,14 @@
  * Kafka runs with its defaults and does not.
  */
 import { cpus } from "node:os";
-import { type Rival, startBarnabasCluster, startKafkaCluster } from "./support/brokers.ts";
+import { type Rival, startBarnabasCluster, startKafkaCluster } from "../tests/support/processes/brokers.ts";
 import { type LoadGenerator, loadGenerator } from "./support/librdkafka.ts";
 import { fillPageCache } from "./support/page_cache.ts";
-import { cpuMicros, residentMib, stolenMicros } from "./support/process_stats.ts";
+import { cpuMicros, residentMib, stolenMicros } from "../tests/support/processes/process_stats.ts";
 import { quietDisk } from "./support/quiet_disk.ts";
 import { syncedBytesPerMs } from "./support/raw_disk.ts";
 import { median } from "./support/table.ts";
-import { createTopics } from "./support/wire.ts";
+import { createTopics } from "../tests/support/processes/wire.ts";
 
 const ROUNDS = 3;
 const REPLICAS = 3;

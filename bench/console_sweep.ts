@@ -4,8 +4,8 @@
  * on the first core.
  */
 import { Admin, Producer, type TopicPartition } from "../mod.ts";
-import { type Rival, startBarnabas, startKafka } from "./support/brokers.ts";
-import { cpuMicros } from "./support/process_stats.ts";
+import { type Rival, startBarnabas, startKafka } from "../tests/support/processes/brokers.ts";
+import { cpuMicros } from "../tests/support/processes/process_stats.ts";
 import { type Figure, median, printTable } from "./support/table.ts";
 
 const TOPICS = 500;

@@ -7,9 +7,9 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { BarnabasCluster, type Cluster } from "../tests/crash/cluster/nodes.ts";
-import { cut, type Fault, freeze, kill, killAll, Scene, stallDisk, terminate } from "../tests/crash/cluster/scene.ts";
-import { KafkaCluster } from "./support/kafka_cluster.ts";
+import { BarnabasCluster, type Cluster } from "../tests/support/real_cluster/nodes.ts";
+import { cut, type Fault, freeze, kill, killAll, Scene, stallDisk, terminate } from "../tests/support/real_cluster/scene.ts";
+import { KafkaCluster } from "../tests/support/processes/kafka_cluster.ts";
 import { type GapRound, printGaps, textOf } from "./support/gaps.ts";
 
 /** Faults that any cluster can have. */

@@ -2,11 +2,11 @@
  * Compares a client that connects to the leader of each partition with a client that sends everything to one node, which forwards it:
  * `bun bench/forwarding.ts [ROUNDS]`. Also checks that the load opens no connections between the nodes.
  */
-import { type ClusterNode, startBarnabasCluster } from "./support/brokers.ts";
+import { type ClusterNode, startBarnabasCluster } from "../tests/support/processes/brokers.ts";
 import { loadGenerator } from "./support/librdkafka.ts";
 import { fillPageCache } from "./support/page_cache.ts";
 import { median } from "./support/table.ts";
-import { createTopics } from "./support/wire.ts";
+import { createTopics } from "../tests/support/processes/wire.ts";
 
 const PARTITIONS = 6;
 const RECORDS = 200_000;

@@ -5,10 +5,10 @@
  */
 import { ConsumerGroupHeartbeat, FindCoordinator } from "../lib/protocol/mod.ts";
 import { Connection } from "./support/connection.ts";
-import { type Rival, startBarnabas, startKafka } from "./support/brokers.ts";
-import { cpuMicros, residentMib } from "./support/process_stats.ts";
+import { type Rival, startBarnabas, startKafka } from "../tests/support/processes/brokers.ts";
+import { cpuMicros, residentMib } from "../tests/support/processes/process_stats.ts";
 import { median, printTable } from "./support/table.ts";
-import { ask, createTopics } from "./support/wire.ts";
+import { ask, createTopics } from "../tests/support/processes/wire.ts";
 
 const GROUPS = 10_000;
 const HEARTBEATS = 5;

@@ -7,8 +7,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Producer } from "../lib/connect.ts";
-import { createTopic, eventually } from "../tests/crash/cluster/metadata.ts";
-import { BarnabasCluster, NODES } from "../tests/crash/cluster/nodes.ts";
+import { createTopic, eventually } from "../tests/support/real_cluster/metadata.ts";
+import { BarnabasCluster, NODES } from "../tests/support/real_cluster/nodes.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
 import { loadGenerator } from "./support/librdkafka.ts";
 

@@ -5,11 +5,11 @@
 import { Producer, Worker } from "../mod.ts";
 import { measureQueues } from "./page/queues.ts";
 import { BROKERS, winnerOf } from "./page/results.ts";
-import { startBarnabas } from "./support/brokers.ts";
-import { cpuMicros, residentMib } from "./support/process_stats.ts";
+import { startBarnabas } from "../tests/support/processes/brokers.ts";
+import { cpuMicros, residentMib } from "../tests/support/processes/process_stats.ts";
 import { isTiny } from "./support/side_by_side.ts";
 import { median, printTable } from "./support/table.ts";
-import { createTopics } from "./support/wire.ts";
+import { createTopics } from "../tests/support/processes/wire.ts";
 
 const [WORKERS, JOBS, IDLE_MS] = isTiny ? [20, 500, 500] : [1_000, 20_000, 5_000];
 const JOINING_MAX = 50;

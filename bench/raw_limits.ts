@@ -3,12 +3,12 @@
  * to the broker and to a minimal server that writes them to a file and syncs it. The server runs on the first core, the generator on the
  * second.
  */
-import { type Rival, startBarnabas, startRaw, startRawReader } from "./support/brokers.ts";
+import { type Rival, startBarnabas, startRaw, startRawReader } from "../tests/support/processes/brokers.ts";
 import { frameFile, removeFrameFiles, send, type Sent } from "./support/frames.ts";
 import { fillPageCache } from "./support/page_cache.ts";
-import { cpuMicros, residentMib } from "./support/process_stats.ts";
+import { cpuMicros, residentMib } from "../tests/support/processes/process_stats.ts";
 import { type Figure, median, printTable } from "./support/table.ts";
-import { createTopics, fetchFrame, firstMetadata, produceFrame } from "./support/wire.ts";
+import { createTopics, fetchFrame, firstMetadata, produceFrame } from "../tests/support/processes/wire.ts";
 
 const ROUNDS = 3;
 

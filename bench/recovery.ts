@@ -6,9 +6,9 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { launch } from "../tests/compat/support/broker.ts";
+import { launch } from "../tests/support/processes/broker.ts";
 import { type Figure, median, printTable } from "./support/table.ts";
-import { createTopics, firstMetadata, produceFrame } from "./support/wire.ts";
+import { createTopics, firstMetadata, produceFrame } from "../tests/support/processes/wire.ts";
 
 const KILLS = Number(process.env["KILLS"] ?? 30);
 const ROUNDS = Number(process.env["ROUNDS"] ?? 5);

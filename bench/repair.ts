@@ -6,9 +6,9 @@ import { statSync } from "node:fs";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { allInSync, createTopic, partitionsOf, preferredLeaders } from "../tests/crash/cluster/metadata.ts";
-import { BarnabasCluster, NODES } from "../tests/crash/cluster/nodes.ts";
-import { changeByte, largestSegment } from "../tests/crash/cluster/segments.ts";
+import { allInSync, createTopic, partitionsOf, preferredLeaders } from "../tests/support/real_cluster/metadata.ts";
+import { BarnabasCluster, NODES } from "../tests/support/real_cluster/nodes.ts";
+import { changeByte, largestSegment } from "../tests/support/real_cluster/segments.ts";
 import { loadGenerator } from "./support/librdkafka.ts";
 
 const RECORDS = 500_000;

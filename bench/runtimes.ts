@@ -4,14 +4,14 @@
  */
 import { join } from "node:path";
 import { buildPackage } from "../scripts/build_package.ts";
-import { executable } from "../tests/compat/support/broker.ts";
-import { node } from "../tests/compat/support/install.ts";
-import { type Rival, startBarnabas } from "./support/brokers.ts";
+import { executable } from "../tests/support/processes/broker.ts";
+import { node } from "../tests/support/processes/install.ts";
+import { type Rival, startBarnabas } from "../tests/support/processes/brokers.ts";
 import { frameFile, removeFrameFiles, send } from "./support/frames.ts";
 import { fillPageCache } from "./support/page_cache.ts";
-import { residentMib } from "./support/process_stats.ts";
+import { residentMib } from "../tests/support/processes/process_stats.ts";
 import { median } from "./support/table.ts";
-import { createTopics, firstMetadata, produceFrame } from "./support/wire.ts";
+import { createTopics, firstMetadata, produceFrame } from "../tests/support/processes/wire.ts";
 
 const ROUNDS = 3;
 

@@ -1,8 +1,8 @@
 /** Measures the schema registry: `bun bench/schemas.ts [--tiny]`. Times the loading of 10,000 schemas, and the check of schema ids. */
 import { Admin, Producer } from "../mod.ts";
-import { ID, NOTE, record, restClient } from "../tests/registry/support.ts";
+import { ID, NOTE, record, restClient } from "../tests/support/registry/support.ts";
 import { freePort } from "../tests/support/free_ports.ts";
-import { startBarnabas } from "./support/brokers.ts";
+import { startBarnabas } from "../tests/support/processes/brokers.ts";
 import { loadGenerator } from "./support/librdkafka.ts";
 import { fillPageCache } from "./support/page_cache.ts";
 import { BULK, compare, isTiny } from "./support/side_by_side.ts";

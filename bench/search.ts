@@ -5,8 +5,8 @@
 import type { SearchPage } from "../lib/admin/v1/responses.ts";
 import { Admin, Producer } from "../mod.ts";
 import { freePort } from "../tests/support/free_ports.ts";
-import { startBarnabas } from "./support/brokers.ts";
-import { cpuMicros } from "./support/process_stats.ts";
+import { startBarnabas } from "../tests/support/processes/brokers.ts";
+import { cpuMicros } from "../tests/support/processes/process_stats.ts";
 import { median } from "./support/table.ts";
 
 const RECORDS = 500_000;

@@ -7,13 +7,13 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ACL_OPERATIONS, CreateAcls, PATTERN_TYPES, PERMISSIONS, RESOURCE_TYPES } from "../lib/protocol/mod.ts";
-import { type Rival, startBarnabas } from "./support/brokers.ts";
+import { type Rival, startBarnabas } from "../tests/support/processes/brokers.ts";
 import { loadGenerator } from "./support/librdkafka.ts";
 import { fillPageCache } from "./support/page_cache.ts";
 import { BULK, compare, isTiny, SINGLE, WIDE } from "./support/side_by_side.ts";
 import { printTable } from "./support/table.ts";
 import { startTlsPair } from "./support/tls_pair.ts";
-import { ask } from "./support/wire.ts";
+import { ask } from "../tests/support/processes/wire.ts";
 
 const scenarios: Record<string, (started: Rival[], folder: string) => Promise<void>> = {
   async tls(started, folder) {

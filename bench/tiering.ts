@@ -4,21 +4,21 @@
  */
 import { loadavg } from "node:os";
 import { ListOffsets } from "../lib/protocol/mod.ts";
-import { executable } from "../tests/compat/support/broker.ts";
-import { seaweedFs } from "../tests/compat/support/install.ts";
-import { mustRun } from "../tests/compat/support/process.ts";
-import { Link } from "../tests/crash/cluster/links.ts";
-import { allInSync, eventually } from "../tests/crash/cluster/metadata.ts";
-import { BarnabasCluster, NODES } from "../tests/crash/cluster/nodes.ts";
+import { executable } from "../tests/support/processes/broker.ts";
+import { seaweedFs } from "../tests/support/processes/install.ts";
+import { mustRun } from "../tests/support/processes/process.ts";
+import { Link } from "../tests/support/real_cluster/links.ts";
+import { allInSync, eventually } from "../tests/support/real_cluster/metadata.ts";
+import { BarnabasCluster, NODES } from "../tests/support/real_cluster/nodes.ts";
 import { freePort } from "../tests/support/free_ports.ts";
 import { ownFolder, removeFolder } from "../tests/support/own_folder.ts";
 import { startSeaweedFs } from "../tests/support/seaweed_fs.ts";
-import { type Rival, startBarnabas } from "./support/brokers.ts";
+import { type Rival, startBarnabas } from "../tests/support/processes/brokers.ts";
 import { frameFile, removeFrameFiles, send } from "./support/frames.ts";
 import { loadGenerator } from "./support/librdkafka.ts";
-import { cpuMicros, residentMib } from "./support/process_stats.ts";
+import { cpuMicros, residentMib } from "../tests/support/processes/process_stats.ts";
 import { type Figure, printTable } from "./support/table.ts";
-import { ask, fetchFrame } from "./support/wire.ts";
+import { ask, fetchFrame } from "../tests/support/processes/wire.ts";
 
 const GIGABYTES = Number(process.argv[2] ?? 20);
 const ROUND_TRIP_MS = 50;

@@ -8,7 +8,7 @@ import { Catalog } from "../lib/bucket/catalog/catalog.ts";
 import { endOf } from "../lib/bucket/catalog/types.ts";
 import { decodeManifest, encodeManifest, forEachChange } from "../lib/bucket/objects/manifest.ts";
 import type { Io } from "../lib/io/mod.ts";
-import { emptyCatalog, PlannedHistory, TOPIC_ID } from "../tests/bucket/planned_history.ts";
+import { emptyCatalog, PlannedHistory, TOPIC_ID } from "../tests/support/bucket/planned_history.ts";
 
 const MIB = 1024 * 1024;
 const PARTITIONS = 10_000;

@@ -5,13 +5,13 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { compileJava, javaTools } from "../tests/compat/support/install.ts";
-import { mustRun } from "../tests/compat/support/process.ts";
-import { type Rival, startBarnabas, startKafka } from "./support/brokers.ts";
-import { cpuMicros } from "./support/process_stats.ts";
+import { compileJava, javaTools } from "../tests/support/processes/install.ts";
+import { mustRun } from "../tests/support/processes/process.ts";
+import { type Rival, startBarnabas, startKafka } from "../tests/support/processes/brokers.ts";
+import { cpuMicros } from "../tests/support/processes/process_stats.ts";
 import { quietDisk } from "./support/quiet_disk.ts";
 import { type Figure, median, printTable } from "./support/table.ts";
-import { createTopics } from "./support/wire.ts";
+import { createTopics } from "../tests/support/processes/wire.ts";
 
 const ROUNDS = 3;
 const SECONDS = 8;

@@ -48,7 +48,7 @@ const OLDEST: readonly (readonly [client: string, version: string, note: string]
   ["kafka-python", "1.4.0 (2018)", ""],
 ];
 
-/** The versions and settings of `tests/applications`. */
+/** The versions and settings of `tests/compat/applications`. */
 const APPLICATIONS: readonly (readonly [application: string, test: string, settings: string])[] = [
   [
     "Kafka Connect 4.4.0 with Debezium 3.7.1",
@@ -81,7 +81,7 @@ ${OLDEST.map((row) => `| ${row.join(" | ")} |`).join("\n")}
 
 ## Applications
 
-Each application runs on three nodes (\`tests/applications\`). While records flow, the test kills a node that leads a partition and coordinates an open
+Each application runs on three nodes (\`tests/compat/applications\`). While records flow, the test kills a node that leads a partition and coordinates an open
 transaction. A consumer with \`isolation.level=read_committed\` must see each record exactly once, and in order.
 
 | application | what the test does | settings for exactly once |

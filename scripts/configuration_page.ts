@@ -63,7 +63,7 @@ function table(rows: readonly Explanation[]): string {
 
 /** Lists the unsupported settings: the names in Kafka 4.4.0, or the pattern for names of older versions and other programs. */
 function unsupportedTable(ours: ReadonlySet<string>): string {
-  const golden = readFileSync(new URL("../tests/golden/config/kafka-4.4.0-broker-configs.tsv", import.meta.url), "utf8");
+  const golden = readFileSync(new URL("../tests/support/golden/config/kafka-4.4.0-broker-configs.tsv", import.meta.url), "utf8");
   const theirs = golden.split("\n").slice(1).map((line) => line.split("\t")[0]!).filter((name) => name !== "" && !ours.has(name));
   const byRule = Map.groupBy(theirs, (name) => unsupportedRule(name));
   const rules = unsupportedSettings.map((rule) => ({ rule, names: (byRule.get(rule) ?? []).map(code) }));

@@ -6,7 +6,7 @@ import { mkdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { Broker } from "../mod.ts";
-import { checkView, openConsole } from "../tests/console/support.ts";
+import { checkView, openConsole } from "../tests/support/console/support.ts";
 import { CHANGELOG, startDemo } from "./console/demo.ts";
 
 const PICTURE = fileURLToPath(new URL("../docs/images/console.png", import.meta.url));

@@ -1,10 +1,10 @@
 /**
  * `bun scripts/release_fixture.ts EXECUTABLE NAME`: writes a small data directory with an executable, and adds it to the directories that
- * `tests/node/releases_test.ts` opens. The node is killed at the end, so that some data is only in the write-ahead log.
+ * `tests/system/node/releases_test.ts` opens. The node is killed at the end, so that some data is only in the write-ahead log.
  */
 import { join } from "node:path";
 import { Producer } from "../mod.ts";
-import { ALICE, ALICE_READS, pack, RELEASES, serve, temporaryDirectory } from "../tests/node/release_fixture.ts";
+import { ALICE, ALICE_READS, pack, RELEASES, serve, temporaryDirectory } from "../tests/support/node/release_fixture.ts";
 
 const [executable, name] = process.argv.slice(2);
 if (executable === undefined || name === undefined) throw new Error("Usage: bun scripts/release_fixture.ts EXECUTABLE NAME");

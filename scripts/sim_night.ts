@@ -162,7 +162,7 @@ function shuffled<T>(items: readonly T[]): readonly T[] {
 
 async function exhaustiveFiles(): Promise<readonly string[]> {
   const own = existsSync("tests/sim/exhaustive") ? await Array.fromAsync(new Bun.Glob("tests/sim/exhaustive/*_test.ts").scan(".")) : [];
-  return ["tests/crash/storage_crash_test.ts", "tests/storage/wal_torn_test.ts", ...own.sort()];
+  return ["tests/unit/storage/wal_torn_test.ts", ...own.sort()];
 }
 
 /** Converts a duration such as `1h30m` to milliseconds. Returns NaN for invalid text. */

@@ -40,7 +40,7 @@ jobs:
           image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-${{ matrix.arch }}"
           docker build --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" -t "$image" .
           docker cp "$(docker create "$image"):/usr/local/bin/barnabas" "$RUNNER_TEMP/barnabas"
-          node tests/release/smoke.mjs "$RUNNER_TEMP/barnabas"
+          node tests/system/package/release/smoke.mjs "$RUNNER_TEMP/barnabas"
           docker login ghcr.io -u "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           docker push "$image"
 

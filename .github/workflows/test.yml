@@ -53,8 +53,8 @@ jobs:
       - if: runner.os != 'Windows'
         run: |
           BARNABAS_RELEASE_URL="file://$PWD/dist/release" BARNABAS_INSTALL_DIR=dist sh dist/release/install.sh
-          node tests/release/smoke.mjs dist/barnabas
+          node tests/system/package/release/smoke.mjs dist/barnabas
       - if: runner.os == 'Windows'
         run: |
           unzip dist/release/barnabas-windows-x64.zip -d dist
-          node tests/release/smoke.mjs dist/barnabas.exe
+          node tests/system/package/release/smoke.mjs dist/barnabas.exe

@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { compileJava, javaTools } from "../../tests/compat/support/install.ts";
-import { type Rival, startBarnabas, startKafka } from "../support/brokers.ts";
-import { cpuMicros } from "../support/process_stats.ts";
+import { compileJava, javaTools } from "../../tests/support/processes/install.ts";
+import { type Rival, startBarnabas, startKafka } from "../../tests/support/processes/brokers.ts";
+import { cpuMicros } from "../../tests/support/processes/process_stats.ts";
 import { isTiny } from "../support/side_by_side.ts";
 import { measureWith } from "./measure.ts";
 import type { Broker, Results } from "./results.ts";

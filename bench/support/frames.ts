@@ -2,8 +2,8 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { mustRun } from "../../tests/compat/support/process.ts";
-import type { Rival } from "./brokers.ts";
+import { mustRun } from "../../tests/support/processes/process.ts";
+import type { Rival } from "../../tests/support/processes/brokers.ts";
 
 export interface Sent {
   readonly frames: number;

@@ -1,5 +1,5 @@
 /** Prints how long producers waited, as rows of a Markdown table. */
-import type { Checked } from "../../tests/crash/cluster/check.ts";
+import type { Checked } from "../../tests/support/real_cluster/check.ts";
 
 /** Longest time without an acknowledgement in milliseconds, by producer. */
 type Gaps = Readonly<Record<string, number>>;

@@ -2,7 +2,7 @@
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { mustRun, run } from "../../tests/compat/support/process.ts";
+import { mustRun, run } from "../../tests/support/processes/process.ts";
 
 export interface ProduceLoad {
   readonly bootstrap: string;

@@ -5,7 +5,7 @@
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { mustRun } from "../../tests/compat/support/process.ts";
+import { mustRun } from "../../tests/support/processes/process.ts";
 
 /** Longest sync of a disk without other work. */
 const QUIET_SYNC_MS = 20;

@@ -1,10 +1,10 @@
 /** Compares the throughput of two brokers, or of two configurations, in alternating rounds. */
-import type { Rival } from "./brokers.ts";
+import type { Rival } from "../../tests/support/processes/brokers.ts";
 import type { LoadGenerator, ProduceLoad } from "./librdkafka.ts";
-import { cpuMicros } from "./process_stats.ts";
+import { cpuMicros } from "../../tests/support/processes/process_stats.ts";
 import { quietDisk } from "./quiet_disk.ts";
 import { type Figure, median } from "./table.ts";
-import { createTopics } from "./wire.ts";
+import { createTopics } from "../../tests/support/processes/wire.ts";
 
 export const isTiny = process.argv.includes("--tiny");
 const ROUNDS = isTiny ? 1 : 5;

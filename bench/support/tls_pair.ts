@@ -1,10 +1,10 @@
 /** Starts one node of each broker, with a plain listener and one for TLS 1.3 with the same cipher suite. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { mustRun } from "../../tests/compat/support/process.ts";
-import { TestAuthority } from "../../tests/security/certificates.ts";
+import { mustRun } from "../../tests/support/processes/process.ts";
+import { TestAuthority } from "../../tests/support/security/certificates.ts";
 import { freePort } from "../../tests/support/free_ports.ts";
-import { type Rival, startBarnabas, startKafkaWith } from "./brokers.ts";
+import { type Rival, startBarnabas, startKafkaWith } from "../../tests/support/processes/brokers.ts";
 
 /** @param started an empty list that receives the brokers. The caller must stop them, also after a failure. */
 export async function startTlsPair(started: Rival[], folder: string) {

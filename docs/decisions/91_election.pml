@@ -1,5 +1,5 @@
 /*
- * A Spin model of the election of a partition's leader (decision 91). `bun test ./tests/model/election_model.ts` checks it.
+ * A Spin model of the election of a partition's leader (decision 91). `bun test ./tests/sim/model/election_model.ts` checks it.
  *
  * There are three replicas and two records, min.insync.replicas is 2, and the controller never forgets anything. Nodes crash and stop at
  * any moment, and one disk fails. Each macro WITHOUT_… removes one rule, and Spin must then find an error.

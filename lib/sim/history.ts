@@ -1,6 +1,6 @@
 /**
  * The history of a run: every client operation with its outcome, in the order of completion. It is the only input of the checks in
- * `oracles/`. The crash tests (`tests/crash`) record the same format as JSON lines, so they can use these checks too.
+ * `oracles/`. The crash tests (`tests/system/crash`) record the same format as JSON lines, so they can use these checks too.
  */
 
 /**

@@ -3,7 +3,7 @@ import { ownFolder, removeFolder } from "../../tests/support/own_folder.ts";
 import { createSampleData, SAMPLE_TOPICS, sampleRecord } from "../../console/topics/sample_data.ts";
 import { configureLog, LogRing } from "../../lib/telemetry/mod.ts";
 import { Consumer, Producer } from "../../mod.ts";
-import { ID, OPTIONAL_NOTE, record, REGISTRY_ON } from "../../tests/registry/support.ts";
+import { ID, OPTIONAL_NOTE, record, REGISTRY_ON } from "../../tests/support/registry/support.ts";
 import { TestCluster } from "../../tests/support/cluster.ts";
 
 const TICK_MS = 200;

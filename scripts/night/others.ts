@@ -1,13 +1,13 @@
 /** The parts of a night that run as separate programs: the exhaustive tests (once), property tests and the fuzzer (repeated with new seeds). */
 import { readFileSync } from "node:fs";
-import { commandFor } from "../../tests/fuzz/command.ts";
-import type { Report } from "../../tests/fuzz/watched.ts";
+import { commandFor } from "../../tests/sim/fuzz/command.ts";
+import type { Report } from "../../tests/sim/fuzz/watched.ts";
 import type { Children } from "./children.ts";
 import { count, type Part, timeText } from "./part.ts";
 
 /** Number of parts that each exhaustive test file is split into. Small parts leave little unfinished when the time is up. */
 const PARTS = 64;
-const FUZZ = "tests/fuzz/run.ts";
+const FUZZ = "tests/sim/fuzz/run.ts";
 
 /** Results of one exhaustive test file so far. */
 interface Tried {

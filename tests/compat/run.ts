@@ -6,7 +6,7 @@
 import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { testsCluster } from "./support/broker.ts";
+import { testsCluster } from "../support/processes/broker.ts";
 import {
   franzGoProgram,
   franzGoTests,
@@ -19,8 +19,8 @@ import {
   node,
   nodePackage,
   python,
-} from "./support/install.ts";
-import { run } from "./support/process.ts";
+} from "../support/processes/install.ts";
+import { run } from "../support/processes/process.ts";
 import { keepSeen } from "./support/seen.ts";
 
 /** The two with the longest tests come first, so that the others run beside them. */

@@ -3,7 +3,7 @@ import { type Plan, World } from "../../lib/sim/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { DeliveryCheck } from "../../lib/sim/peers/delivery_check.ts";
 import { peersTier } from "../../lib/sim/peers/tier.ts";
-import { heartbeat } from "../peers/cluster.ts";
+import { heartbeat } from "../support/peers/cluster.ts";
 import { seedCount } from "../support/seeds.ts";
 
 const SEEDS = seedCount(40);

@@ -3,7 +3,7 @@
  * unhandled rejection.
  */
 import { type RunMonitor, runPlan } from "../../lib/sim/mod.ts";
-import { toyTier } from "./toy.ts";
+import { toyTier } from "../support/sim/toy.ts";
 
 const reported: unknown[] = [];
 process.on("unhandledRejection", (error) => void reported.push(error));

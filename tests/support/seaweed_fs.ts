@@ -17,7 +17,7 @@ export interface SeaweedFs {
   stop(): Promise<void>;
 }
 
-/** @param program from `seaweedFs` in tests/compat/support/install.ts. */
+/** @param program from `seaweedFs` in tests/support/processes/install.ts. */
 export async function startSeaweedFs(program: string): Promise<SeaweedFs> {
   const folder = ownFolder("seaweedfs-");
   const identities = Object.entries(USERS).map(([name, actions]) => ({ name, actions, credentials: [keysOf(name as User)] }));

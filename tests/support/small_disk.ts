@@ -1,6 +1,6 @@
 /** Mounts a separate file system for the data, if the user is allowed to. */
 import { mkdir } from "node:fs/promises";
-import { mustRun, run } from "../compat/support/process.ts";
+import { mustRun, run } from "./processes/process.ts";
 
 export class SmallDisk {
   private constructor(readonly folder: string) {}

@@ -4,7 +4,7 @@
  *
  * Unlike Kafka, the broker trusts the header of a compressed batch, and decompresses the records only if the topic's settings require it
  * or their number is implausible (HAZARDS N5).
- * `tests/protocol/records/produce_checks_test.ts` lists all differences from Kafka 4.4.0.
+ * `tests/unit/protocol/records/produce_checks_test.ts` lists all differences from Kafka 4.4.0.
  */
 import type { KafkaErrorName } from "../errors.ts";
 import { addInt64, type Int64, INT64_MAX, subtractInt64 } from "../int64.ts";

@@ -52,7 +52,7 @@ export function bytesMin(shape: Shape, flexible: boolean): number {
   return primitiveBytesMin(shape.kind, flexible);
 }
 
-/** Estimates the minimum memory of one decoded array element, in bytes. tests/protocol/messages/memory_test.ts checks the estimate. */
+/** Estimates the minimum memory of one decoded array element, in bytes. tests/unit/protocol/messages/memory_test.ts checks the estimate. */
 export const elementMemory = (of: Shape): number => REFERENCE_BYTES + memoryOf(of);
 
 export function presentSlots(layout: Layout): Slot[] {

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { parseAvro } from "../../../lib/formats/avro/mod.ts";
 import { InvalidSchema } from "../../../lib/formats/format.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
-import { compileJava, javaAvro } from "../support/install.ts";
-import { mustRun } from "../support/process.ts";
+import { compileJava, javaAvro } from "../../support/processes/install.ts";
+import { mustRun } from "../../support/processes/process.ts";
 import { generateSchema } from "./schemas.ts";
 
 const folder = ownFolder("barnabas-avro-");

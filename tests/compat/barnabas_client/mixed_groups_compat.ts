@@ -7,11 +7,11 @@ import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { openAdmin, openConsumer, openProducer } from "../../../lib/client/mod.ts";
 import type { Assignor, ConsumerApi, ConsumerOptions } from "../../../lib/client/mod.ts";
-import { fresh } from "../support/broker.ts";
+import { fresh } from "../../support/processes/broker.ts";
 import { onEachCluster } from "../support/clusters.ts";
-import { javaTools, nodePackage } from "../support/install.ts";
-import { mustRun } from "../support/process.ts";
-import { io, soon, topicFor } from "./scenarios/support.ts";
+import { javaTools, nodePackage } from "../../support/processes/install.ts";
+import { mustRun } from "../../support/processes/process.ts";
+import { io, soon, topicFor } from "../../support/client/scenarios/support.ts";
 
 /** A group member with another client: a process that prints a JSON line for every event. */
 interface Stranger {

@@ -1,8 +1,8 @@
 /** Runs the commands of the CLI against Barnabas and Apache Kafka 4.4.0 and expects the same output. */
 import { expect, test } from "bun:test";
-import { executable, fresh } from "../support/broker.ts";
+import { executable, fresh } from "../../support/processes/broker.ts";
 import { KAFKA, onEachCluster } from "../support/clusters.ts";
-import { run as runProcess } from "../support/process.ts";
+import { run as runProcess } from "../../support/processes/process.ts";
 
 const id = expect.stringMatching(/^[\w-]{22}$/);
 

@@ -5,8 +5,8 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { APIS } from "../../../lib/protocol/mod.ts";
-import { startKafka } from "../../../bench/support/brokers.ts";
-import { startBroker } from "../support/broker.ts";
+import { startKafka } from "../../support/processes/brokers.ts";
+import { startBroker } from "../../support/processes/broker.ts";
 import { ALLOWED, isOrderless, ONE_SIDED, reasonFor } from "./allowed.ts";
 import { compare } from "./compare.ts";
 import { Peer } from "./peer.ts";

@@ -3,9 +3,9 @@
  * not support, with reasons. It may only get shorter.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type BrokerUnderTest, startBroker, testsCluster } from "../support/broker.ts";
-import { FRANZ_GO_VERSION as version, franzGoTests } from "../support/install.ts";
-import { run } from "../support/process.ts";
+import { type BrokerUnderTest, startBroker, testsCluster } from "../../support/processes/broker.ts";
+import { FRANZ_GO_VERSION as version, franzGoTests } from "../../support/processes/install.ts";
+import { run } from "../../support/processes/process.ts";
 
 /** Skipped tests and the reasons. */
 const notServed: Readonly<Record<string, string>> = {};

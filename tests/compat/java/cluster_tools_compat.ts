@@ -1,12 +1,12 @@
 /** Tests the tools of Apache Kafka 4.4.0 that move partitions, change voters and remove brokers, as docs/moves.md and docs/scaling.md describe them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { ElasticCluster } from "../../crash/cluster/elastic.ts";
-import { eventually } from "../../crash/cluster/metadata.ts";
+import { ElasticCluster } from "../../support/real_cluster/elastic.ts";
+import { eventually } from "../../support/real_cluster/metadata.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
-import { testsCluster } from "../support/broker.ts";
-import { javaTools } from "../support/install.ts";
-import { mustRun } from "../support/process.ts";
+import { testsCluster } from "../../support/processes/broker.ts";
+import { javaTools } from "../../support/processes/install.ts";
+import { mustRun } from "../../support/processes/process.ts";
 
 const MINUTE = 60_000;
 

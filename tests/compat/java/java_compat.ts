@@ -6,9 +6,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { VERSION_LEVEL_MAX } from "../../../lib/state/metadata/version_level.ts";
 import { linesUntil } from "../../support/lines.ts";
-import { type BrokerUnderTest, fresh, startBroker, testsCluster } from "../support/broker.ts";
-import { compileJava, javaTools } from "../support/install.ts";
-import { mustRun, run, type RunOptions } from "../support/process.ts";
+import { type BrokerUnderTest, fresh, startBroker, testsCluster } from "../../support/processes/broker.ts";
+import { compileJava, javaTools } from "../../support/processes/install.ts";
+import { mustRun, run, type RunOptions } from "../../support/processes/process.ts";
 
 const classes = {
   topics: "org.apache.kafka.tools.TopicCommand",

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { linesUntil } from "../../support/lines.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
-import { type BrokerUnderTest, fresh, startBroker, testsCluster } from "../support/broker.ts";
-import { compileJava, jar, javaTools } from "../support/install.ts";
-import { mustRun, run } from "../support/process.ts";
+import { type BrokerUnderTest, fresh, startBroker, testsCluster } from "../../support/processes/broker.ts";
+import { compileJava, jar, javaTools } from "../../support/processes/install.ts";
+import { mustRun, run } from "../../support/processes/process.ts";
 
 const SCENARIOS = ["isolation", "offsets", "fencing", "timeout", "consecutive"];
 const MINUTE = 60_000;

@@ -1,6 +1,6 @@
 /** kafka-python and its admin command line. The scenarios are in `scenarios.py`. */
 import { join } from "node:path";
-import { python } from "../support/install.ts";
+import { python } from "../../support/processes/install.ts";
 import { runScenarios } from "../support/scenarios.ts";
 
 runScenarios({

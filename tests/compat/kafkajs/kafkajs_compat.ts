@@ -1,7 +1,7 @@
 /** kafkajs 2.2.4 on Node.js. It uses only old API versions without flexible encoding. The scenarios are in `scenarios.mjs`. */
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
-import { nodePackage } from "../support/install.ts";
+import { nodePackage } from "../../support/processes/install.ts";
 import { runScenarios } from "../support/scenarios.ts";
 
 runScenarios({

@@ -1,7 +1,7 @@
 /** kcat (librdkafka's command line tool): produces and consumes with every compression type, keys, headers, groups, metadata and errors. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type BrokerUnderTest, fresh, startBroker } from "../support/broker.ts";
-import { mustRun, run } from "../support/process.ts";
+import { type BrokerUnderTest, fresh, startBroker } from "../../support/processes/broker.ts";
+import { mustRun, run } from "../../support/processes/process.ts";
 
 let broker: BrokerUnderTest;
 beforeAll(async () => {

@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { executable, launch } from "../support/broker.ts";
-import { mustRun, run } from "../support/process.ts";
-import { python } from "../support/install.ts";
+import { executable, launch } from "../../support/processes/broker.ts";
+import { mustRun, run } from "../../support/processes/process.ts";
+import { python } from "../../support/processes/install.ts";
 import { runScenarios } from "../support/scenarios.ts";
 
 runScenarios({

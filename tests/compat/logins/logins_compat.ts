@@ -10,9 +10,9 @@ import { LOGINS, type Mechanism, MECHANISMS } from "../../../scripts/compatibili
 import { freePort } from "../../support/free_ports.ts";
 import { linesUntil } from "../../support/lines.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
-import { type BrokerUnderTest, startBroker, testsCluster } from "../support/broker.ts";
-import { compileJava, franzGoProgram, javaTools, node, nodePackage, python } from "../support/install.ts";
-import { mustRun, run } from "../support/process.ts";
+import { type BrokerUnderTest, startBroker, testsCluster } from "../../support/processes/broker.ts";
+import { compileJava, franzGoProgram, javaTools, node, nodePackage, python } from "../../support/processes/install.ts";
+import { mustRun, run } from "../../support/processes/process.ts";
 import type { Attempt } from "./attempt.ts";
 
 type Client = keyof typeof LOGINS;

@@ -6,8 +6,8 @@ import { test } from "bun:test";
 import { cp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Broker } from "../../../mod.ts";
-import { nodePackage } from "../support/install.ts";
-import { mustRun } from "../support/process.ts";
+import { nodePackage } from "../../support/processes/install.ts";
+import { mustRun } from "../../support/processes/process.ts";
 
 test("a client generated from the OpenAPI document compiles and works", async () => {
   const cwd = await nodePackage("openapi_client");

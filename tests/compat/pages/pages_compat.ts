@@ -3,9 +3,9 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { type BrokerUnderTest, startBroker } from "../support/broker.ts";
-import { FRANZ_GO_VERSION, franzGo, GO_BUILD, javaTools, nodePackage, python } from "../support/install.ts";
-import { mustRun } from "../support/process.ts";
+import { type BrokerUnderTest, startBroker } from "../../support/processes/broker.ts";
+import { FRANZ_GO_VERSION, franzGo, GO_BUILD, javaTools, nodePackage, python } from "../../support/processes/install.ts";
+import { mustRun } from "../../support/processes/process.ts";
 
 const page = await Bun.file(new URL("../../../docs/clients.md", import.meta.url)).text();
 const EXPECTED = /```text\n([^]*?)```/.exec(page)![1]!;

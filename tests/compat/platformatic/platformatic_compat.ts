@@ -1,7 +1,7 @@
 /** @platformatic/kafka supports only the newest API versions. It needs a recent Node.js, so it runs on Bun here. */
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
-import { nodePackage } from "../support/install.ts";
+import { nodePackage } from "../../support/processes/install.ts";
 import { runScenarios } from "../support/scenarios.ts";
 
 runScenarios({

@@ -5,9 +5,9 @@
 import { expect, test } from "bun:test";
 import { mkdir, symlink } from "node:fs/promises";
 import { join } from "node:path";
-import { restClient } from "../../registry/support.ts";
-import { confluentGoTests } from "../support/install.ts";
-import { mustRun } from "../support/process.ts";
+import { restClient } from "../../support/registry/support.ts";
+import { confluentGoTests } from "../../support/processes/install.ts";
+import { mustRun } from "../../support/processes/process.ts";
 import { startRegistry } from "./start.ts";
 
 test("confluent-kafka-go passes its own test", async () => {

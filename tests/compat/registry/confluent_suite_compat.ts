@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
-import { nodePackage } from "../support/install.ts";
-import { run } from "../support/process.ts";
+import { nodePackage } from "../../support/processes/install.ts";
+import { run } from "../../support/processes/process.ts";
 import { startRegistry } from "./start.ts";
 
 /** Tests that must fail, and the reasons. Both also fail with Confluent Schema Registry 8.3.1. */

@@ -11,9 +11,9 @@ import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { loadFormat, type SchemaId, splitSchemaId, withSchemaId } from "../../../lib/formats/mod.ts";
 import { Consumer, Producer } from "../../../mod.ts";
-import { ID, NOTE, OPTIONAL_NOTE, restClient } from "../../registry/support.ts";
-import { goProgram, node, nodePackage, python } from "../support/install.ts";
-import { mustRun } from "../support/process.ts";
+import { ID, NOTE, OPTIONAL_NOTE, restClient } from "../../support/registry/support.ts";
+import { goProgram, node, nodePackage, python } from "../../support/processes/install.ts";
+import { mustRun } from "../../support/processes/process.ts";
 import { type Client, CLIENTS, type Order, PROTO_FILES, RECORDS } from "./records.ts";
 import { startRegistry } from "./start.ts";
 

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { launch } from "../support/broker.ts";
+import { launch } from "../../support/processes/broker.ts";
 
 export async function startRegistry() {
   const directory = await mkdtemp(join(tmpdir(), "barnabas-compat-"));

@@ -3,8 +3,8 @@
  * COMPAT_BOOTSTRAP any broker instead of the executable.
  */
 import { afterAll, beforeAll, describe } from "bun:test";
-import { startKafka } from "../../../bench/support/brokers.ts";
-import { startBroker } from "./broker.ts";
+import { startKafka } from "../../support/processes/brokers.ts";
+import { startBroker } from "../../support/processes/broker.ts";
 
 export interface Running {
   readonly bootstrap: string;

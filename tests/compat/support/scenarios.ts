@@ -4,8 +4,8 @@
  * so each must use topics and groups of its own.
  */
 import { afterAll, beforeAll, test } from "bun:test";
-import { type BrokerUnderTest, startBroker } from "./broker.ts";
-import { mustRun } from "./process.ts";
+import { type BrokerUnderTest, startBroker } from "../../support/processes/broker.ts";
+import { mustRun } from "../../support/processes/process.ts";
 
 export interface ScriptedClient {
   readonly client: string;

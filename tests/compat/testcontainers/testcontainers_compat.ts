@@ -3,10 +3,10 @@ import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { cp, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { blocksOf } from "../../docs/page.ts";
+import { blocksOf } from "../../support/docs/page.ts";
 import { hasDocker, IMAGE, PROJECT, TAG, useImage } from "../support/docker.ts";
-import * as install from "../support/install.ts";
-import { mustRun } from "../support/process.ts";
+import * as install from "../../support/processes/install.ts";
+import { mustRun } from "../../support/processes/process.ts";
 
 setDefaultTimeout(600_000);
 

@@ -6,10 +6,22 @@ import { describe, expect, test } from "bun:test";
 import type { MemoryDisk } from "../../../lib/io/memory/mod.ts";
 import type { Entry, NodeId } from "../../../lib/raft/types.ts";
 import { CorruptLog, DataDirectoryRefused, type NodeStorage, openStorage } from "../../../lib/storage/mod.ts";
-import { faultyDisk } from "../../storage/faulty_disk.ts";
-import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, testIo } from "../../storage/setup.ts";
+import { faultyDisk } from "../../support/storage/faulty_disk.ts";
+import {
+  append,
+  batch,
+  deadline,
+  DIRECTORY,
+  durable,
+  id,
+  logSettings,
+  memory,
+  readAll,
+  SETTINGS,
+  testIo,
+} from "../../support/storage/setup.ts";
 import { steps } from "../../support/exhaustive.ts";
-import { eachFile, savedFiles } from "./stopped_log.ts";
+import { eachFile, savedFiles } from "../../support/sim/stopped_log.ts";
 
 /** Segments have their own test, so this one flips only one of this many bits in them. */
 const SEGMENT_BITS_AMONG = 61;

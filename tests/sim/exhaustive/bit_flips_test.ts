@@ -5,9 +5,9 @@
 import { subtractInt64 } from "../../../lib/protocol/mod.ts";
 import { describe, expect, test } from "bun:test";
 import { openStorage } from "../../../lib/storage/mod.ts";
-import { deadline, DIRECTORY, id, readAll, SETTINGS, testIo } from "../../storage/setup.ts";
+import { deadline, DIRECTORY, id, readAll, SETTINGS, testIo } from "../../support/storage/setup.ts";
 import { steps } from "../../support/exhaustive.ts";
-import { type Flipped, savedFiles, StoppedLog } from "./stopped_log.ts";
+import { type Flipped, savedFiles, StoppedLog } from "../../support/sim/stopped_log.ts";
 
 const LATER = { op: "test", at: Infinity };
 const SEGMENT = "00000000000000000000";

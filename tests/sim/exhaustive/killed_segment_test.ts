@@ -5,10 +5,22 @@
 import { expect, test } from "bun:test";
 import { baseOffsetOf, batchSize } from "../../../lib/protocol/records/mod.ts";
 import { CorruptLog, openStorage, type PartitionLog } from "../../../lib/storage/mod.ts";
-import { faultyDisk } from "../../storage/faulty_disk.ts";
-import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, testIo } from "../../storage/setup.ts";
+import { faultyDisk } from "../../support/storage/faulty_disk.ts";
+import {
+  append,
+  batch,
+  deadline,
+  DIRECTORY,
+  durable,
+  id,
+  logSettings,
+  memory,
+  readAll,
+  SETTINGS,
+  testIo,
+} from "../../support/storage/setup.ts";
 import { steps } from "../../support/exhaustive.ts";
-import { PARTITION, savedFiles } from "./stopped_log.ts";
+import { PARTITION, savedFiles } from "../../support/sim/stopped_log.ts";
 
 const SEGMENT = `${PARTITION}/00000000000000000000.log`;
 const SEGMENT_BYTES = 64 * 1024;

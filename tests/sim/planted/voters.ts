@@ -1,4 +1,4 @@
-/** Planted bugs in the choice of the voters. Those of Raft's membership changes are in `tests/raft/planted_bugs_test.ts`. */
+/** Planted bugs in the choice of the voters. Those of Raft's membership changes are in `tests/unit/raft/planted_bugs_test.ts`. */
 import type { PlantedBug } from "./types.ts";
 
 export const PLANTED: readonly PlantedBug[] = [

@@ -13,7 +13,7 @@ import {
   ShareAcknowledge,
   ShareFetch,
 } from "../../../../lib/protocol/mod.ts";
-import { KafkaClient } from "../../../node/kafka_client.ts";
+import { KafkaClient } from "../../../support/node/kafka_client.ts";
 import { type Peer, type Reply, until } from "../peer.ts";
 import { batch } from "./batches.ts";
 import { made } from "./topics.ts";

@@ -9,7 +9,7 @@ const PAGES = ["filters.md", "first_ten_minutes.md", "http-api.md", "limits.md",
 describe("docs", () => {
   for (const page of PAGES) {
     test(`${page} does what it says`, async () => {
-      const blocks = blocksOf(await Bun.file(new URL(`../../docs/${page}`, import.meta.url)).text());
+      const blocks = blocksOf(await Bun.file(new URL(`../../../docs/${page}`, import.meta.url)).text());
       await using run = await PageRun.open();
       let printed: string | null = null;
       for (const block of blocks) {
@@ -56,7 +56,7 @@ test("the cluster tour of README.md does what it says", async () => {
 
 test("the secure cluster of README.md uses commands that security.md runs", async () => {
   const [readme, page] = await Promise.all(
-    ["README.md", "docs/security.md"].map((path) => Bun.file(new URL(`../../${path}`, import.meta.url)).text()),
+    ["README.md", "docs/security.md"].map((path) => Bun.file(new URL(`../../../${path}`, import.meta.url)).text()),
   );
   const lines = blocksOf(/^## A secure cluster\n([^]*?)^## /m.exec(readme!)![1]!).flatMap(({ text }) => text.split("\n"));
   expect(lines.length).toBeGreaterThan(3);

@@ -1,12 +1,12 @@
 /**
  * `npm run sim:night [-- --for 8h] [--jobs 2] [--only seeds|planted|exhaustive|properties|fuzz] [--seed N]
- * [--out DIRECTORY]`: searches for bugs with new random input until Ctrl-C or until the time is up. Runs new simulator seeds of every tier, hunts
+ * [--out DIRECTORY]`: searches for bugs with new random input until Ctrl-C or until the time is up. Runs new simulator seeds of every suite, hunts
  * for planted bugs, exhaustive tests, property tests and the fuzzer, in `--jobs` processes. Shrinks failing seeds and writes them to DIRECTORY.
  * Exits with 1 if anything failed or a planted bug was missed.
  */
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { Draws, type TierName, TIERS } from "../lib/sim/mod.ts";
+import { Draws, type SuiteName, SUITES } from "../lib/sim/mod.ts";
 import { plantedBugs } from "../tests/sim/planted/plant.ts";
 import { Children } from "./night/children.ts";
 import { Exhaustive, Fuzz, Properties } from "./night/others.ts";
@@ -14,7 +14,7 @@ import { count, type Part, timeText } from "./night/part.ts";
 import { Planted } from "./night/planted.ts";
 import { Seeds } from "./night/seeds.ts";
 
-/** Share of the CPU time of each part. The tiers that run most of the product get the most seeds. */
+/** Share of the CPU time of each part. The suites that run most of the product get the most seeds. */
 const SHARES = {
   raft: 0.04,
   peers: 0.05,
@@ -64,13 +64,13 @@ mkdirSync(values.out, { recursive: true });
 
 const children = new Children();
 const coverage = new Map<string, number>();
-const tiers = (Object.keys(TIERS) as TierName[]).map((name) => new Seeds(name, SHARES[name], children, first, values.out, coverage));
+const suites = (Object.keys(SUITES) as SuiteName[]).map((name) => new Seeds(name, SHARES[name], children, first, values.out, coverage));
 const planted = new Planted(shuffled(await plantedBugs()), SHARES.planted, children, first, Math.min(HUNT_MAX_MS, forMs / 10));
 const exhaustive = new Exhaustive(await exhaustiveFiles(), SHARES.exhaustive, children);
 const properties = new Properties(SHARES.properties, children, first);
 const fuzz = new Fuzz(SHARES.fuzz, children, first);
 const titled: readonly (readonly [title: string, word: string, parts: readonly Part[]])[] = [
-  ["Seeds", "seeds", tiers],
+  ["Seeds", "seeds", suites],
   ["Planted bugs", "planted", [planted]],
   ["Exhaustive", "exhaustive", [exhaustive]],
   ["Properties", "properties", [properties]],
@@ -113,8 +113,8 @@ async function work(): Promise<void> {
 }
 
 function report(): void {
-  const seeds = tiers.reduce((sum, tier) => sum + tier.seeds, 0);
-  const virtualMs = tiers.reduce((sum, tier) => sum + tier.virtualMs, 0);
+  const seeds = suites.reduce((sum, suite) => sum + suite.seeds, 0);
+  const virtualMs = suites.reduce((sum, suite) => sum + suite.virtualMs, 0);
   for (const [title, word, some] of chosen) {
     console.log(`\n${title}\n${some.flatMap((part) => part.summary()).map((line) => `  ${line}\n`).join("")}`.trimEnd());
     if (word !== "seeds") continue;

@@ -29,12 +29,14 @@ export { History, type ProcessMeter };
 
 const CONNECTIONS_MAX = 1_000;
 /** Maximum share of the file descriptors for HTTP connections. A node that cannot open a file must stop (HAZARDS X1). */
-const SOCKET_SHARE = 0.04;
+const SOCKET_FRACTION = 0.04;
 /** Typical memory of a connection with TLS and a request in progress. */
 const CONNECTION_BYTES = 32 * 1024;
 
 function limitsOf({ net }: Io, memoryBytes: number): HttpLimits {
-  const connectionsMax = Math.ceil(Math.min(CONNECTIONS_MAX, (net.socketsMax ?? Infinity) * SOCKET_SHARE, memoryBytes / CONNECTION_BYTES));
+  const connectionsMax = Math.ceil(
+    Math.min(CONNECTIONS_MAX, (net.socketsMax ?? Infinity) * SOCKET_FRACTION, memoryBytes / CONNECTION_BYTES),
+  );
   return { connectionsMax, bufferedBytesMax: memoryBytes };
 }
 

@@ -1,7 +1,7 @@
 /** What all parts of the bucket on one node share. */
 import type { Services } from "../broker/mod.ts";
 import { type NodeId, nodeId } from "../protocol/mod.ts";
-import { refused, type Row } from "../state/mod.ts";
+import { refused, type Result } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { StepFailed } from "./errors.ts";
 import type { Operations, ReplyOf, RequestOf } from "./messages.ts";
@@ -42,7 +42,7 @@ export interface Context {
   /** Monotonic time before which no records expire in the tiered partitions that this node leads. */
   readonly retentionBeginsAt: number;
   /** Executes an operation on a node, which may be this one. */
-  call<Name extends keyof Operations>(node: NodeId, name: Name, request: RequestOf<Name>, budgetMs: number): Promise<Row<ReplyOf<Name>>>;
+  call<Name extends keyof Operations>(node: NodeId, name: Name, request: RequestOf<Name>, budgetMs: number): Promise<Result<ReplyOf<Name>>>;
 }
 
 /** Executes an operation on the controller. */
@@ -51,7 +51,7 @@ export function atController<Name extends keyof Operations>(
   name: Name,
   request: RequestOf<Name>,
   budgetMs: number,
-): Promise<Row<ReplyOf<Name>>> {
+): Promise<Result<ReplyOf<Name>>> {
   const { leader } = context.services.controller.quorum();
   if (leader !== null) return context.call(leader, name, request, budgetMs);
   return Promise.resolve(refused("NOT_CONTROLLER", "The cluster has no controller: check that a majority of the nodes runs"));
@@ -72,7 +72,7 @@ export const activeBrokers = ({ services }: Context): readonly NodeId[] =>
   [...services.controller.image.brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => nodeId(id));
 
 /** @throws {StepFailed} */
-export function valueOf<T>(row: Row<T>): T {
+export function valueOf<T>(row: Result<T>): T {
   if (!row.ok) throw new StepFailed(row.message);
   return row.value;
 }

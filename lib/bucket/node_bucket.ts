@@ -2,7 +2,7 @@
 import { type AnyHandler, callUntil, nodeOperation, type Services } from "../broker/mod.ts";
 import type { Deadline, ObjectStore } from "../io/mod.ts";
 import { bytes, type NodeId, string } from "../protocol/mod.ts";
-import { done, type MetadataDelta, refused, type Row, type TopicImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
+import { done, type MetadataDelta, refused, type Result, type TopicImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
 import { checkAtStart } from "./check.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { endOf } from "./catalog/types.ts";
@@ -62,11 +62,11 @@ export class NodeBucket implements Bucket, Context {
   #hurriedAt = -Infinity;
 
   constructor(services: Services, objects: ObjectStore, limits: Partial<BucketLimits>) {
-    const packBytes = Math.min(LIMITS.packBytes, Math.floor(services.memory.shareOf("bucket") / (PACKS_IN_MEMORY + 1)));
+    const packBytes = Math.min(LIMITS.packBytes, Math.floor(services.memory.budgetOf("bucket") / (PACKS_IN_MEMORY + 1)));
     this.services = services;
     this.store = new Store(services.io, objects, services.nodeId);
     const chunkSizes = { smallChunkBytes: Math.floor(packBytes / 16), tieredChunkBytes: Math.floor((limits.packBytes ?? packBytes) / 4) };
-    this.limits = { ...LIMITS, packBytes, ...chunkSizes, cacheBytes: services.memory.shareOf("history"), ...limits };
+    this.limits = { ...LIMITS, packBytes, ...chunkSizes, cacheBytes: services.memory.budgetOf("history"), ...limits };
     this.undoTime = new UndoTime(services);
     this.remoteLogs = new RemoteReader(this);
     this.#startedAt = this.#reportedAt = services.io.clock.mono();
@@ -229,7 +229,7 @@ export class NodeBucket implements Bucket, Context {
     name: Name,
     request: RequestOf<Name>,
     budgetMs: number,
-  ): Promise<Row<ReplyOf<Name>>> {
+  ): Promise<Result<ReplyOf<Name>>> {
     const { io, nodeId } = this.services;
     if (node === nodeId) return await this.#execute(name, request);
     const message = { url: this.store.url, name, json: encodeJson(request) };
@@ -240,7 +240,7 @@ export class NodeBucket implements Bucket, Context {
     return refused(row.error, isOfOperator(name) && row.error !== "REQUEST_TIMED_OUT" ? why : `Node ${node}: ${why}`);
   }
 
-  #atController<Name extends keyof Operations>(name: Name, request: RequestOf<Name>, deadline: Deadline): Promise<Row<ReplyOf<Name>>> {
+  #atController<Name extends keyof Operations>(name: Name, request: RequestOf<Name>, deadline: Deadline): Promise<Result<ReplyOf<Name>>> {
     return atController(this, name, request, deadline.at - this.services.io.clock.mono());
   }
 
@@ -252,7 +252,7 @@ export class NodeBucket implements Bucket, Context {
     void atController(this, "hurry", null, STEP_MS);
   }
 
-  async #execute<Name extends keyof Operations>(name: Name, request: RequestOf<Name>): Promise<Row<ReplyOf<Name>>> {
+  async #execute<Name extends keyof Operations>(name: Name, request: RequestOf<Name>): Promise<Result<ReplyOf<Name>>> {
     if (this.isClosed) return refused("BROKER_NOT_AVAILABLE", "The node is stopping");
     try {
       return done(await this.#operations[name](request as never) as ReplyOf<Name>);

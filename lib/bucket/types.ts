@@ -1,6 +1,6 @@
 /** The interface of the bucket for the HTTP API, the command line and the simulator. All values are JSON. Times are wall-clock times. */
 import type { Deadline } from "../io/mod.ts";
-import type { Row } from "../state/mod.ts";
+import type { Result } from "../state/mod.ts";
 
 /**
  * Why a cluster leaves its bucket untouched:
@@ -153,16 +153,16 @@ export interface Bucket {
   readonly remoteLogs: { readonly cachedBytes: number };
   /** On the controller, checks that the bucket still belongs to this cluster, and updates `health`. Takes at most a second. */
   refresh(): Promise<void>;
-  status(deadline: Deadline): Promise<Row<BucketStatus>>;
+  status(deadline: Deadline): Promise<Result<BucketStatus>>;
   /** Starts a verification, unless one is running. `status` shows its progress. Damaged objects are uploaded again. */
-  verify(deadline: Deadline): Promise<Row<Verification>>;
+  verify(deadline: Deadline): Promise<Result<Verification>>;
   /** Creates the topic and starts to fill it. `status` shows the progress. The records keep their offsets. */
-  restoreTopic(topic: TopicToRestore, deadline: Deadline): Promise<Row<null>>;
+  restoreTopic(topic: TopicToRestore, deadline: Deadline): Promise<Result<null>>;
   /**
    * Lets retention and compaction work in the `unconfirmed` topics, and lets `lost` records expire in the bucket. This can lose data.
    * @param topic null for all.
    */
-  confirm(topic: string | null, deadline: Deadline): Promise<Row<null>>;
+  confirm(topic: string | null, deadline: Deadline): Promise<Result<null>>;
   /** Lets a fenced cluster write to the bucket again, and so fences the other one. Its records stay in the bucket as `lost` ones. */
-  takeOver(deadline: Deadline): Promise<Row<null>>;
+  takeOver(deadline: Deadline): Promise<Result<null>>;
 }

@@ -15,7 +15,7 @@ import { type BrokerVersions, negotiate, type ServedVersions } from "./versions.
 /** Minimum and maximum length of a response in bytes. Any other length closes the connection, because the data must be malformed. */
 const REPLY_FRAMES = { bytesMin: RESPONSE_BYTES_MIN, bytesMax: 128 * 1024 * 1024 };
 /** Share of a session's lifetime after which the client logs in again, as in Java's client. */
-const SESSION_SHARE = 0.85;
+const SESSION_FRACTION = 0.85;
 /** Leaves time for requests between the logins of very short sessions. */
 const LOGIN_INTERVAL_MS_MIN = 100;
 const LOGIN_HINT =
@@ -166,7 +166,7 @@ export class Connection {
       return request.result;
     };
     const lifetimeMs = await io.deadlines.guard(deadline, name, logIn({ io, credentials, name, deadline, call }, sasl));
-    this.#loginDueAt = lifetimeMs > 0 ? io.clock.mono() + Math.max(LOGIN_INTERVAL_MS_MIN, lifetimeMs * SESSION_SHARE) : Infinity;
+    this.#loginDueAt = lifetimeMs > 0 ? io.clock.mono() + Math.max(LOGIN_INTERVAL_MS_MIN, lifetimeMs * SESSION_FRACTION) : Infinity;
   }
 
   #onClose(error: Error | null): void {

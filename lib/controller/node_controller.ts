@@ -68,7 +68,7 @@ import type {
   PartitionKey,
   QuorumStatus,
   Reassignment,
-  Row,
+  Result,
 } from "./types.ts";
 import { VersionLevels } from "./version_levels.ts";
 import { randomUuid } from "./uuid.ts";
@@ -275,14 +275,14 @@ export class NodeController implements Controller, RaftHost {
     return await this.#remote.quorumOf(own.leader, deadline);
   }
 
-  async createTopics(topics: readonly NewTopic[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<TopicImage>[]> {
+  async createTopics(topics: readonly NewTopic[], validateOnly: boolean, deadline: Deadline): Promise<readonly Result<TopicImage>[]> {
     const withIds = topics.map((topic) => ({ ...topic, topicId: topic.topicId ?? randomUuid(this.#io) }));
     return await this.#commands.run({ kind: "createTopics", topics: withIds }, deadline, validateOnly);
   }
   async deleteTopics(
     topics: readonly ({ readonly name: string } | { readonly topicId: Uuid })[],
     deadline: Deadline,
-  ): Promise<readonly Row<TopicImage>[]> {
+  ): Promise<readonly Result<TopicImage>[]> {
     // A retry takes a missing topic for one that its first attempt has deleted. So the command names only topics that exist now.
     if (!await this.current(deadline)) await this.catchUp(deadline);
     const found = topics.map((key) => topicToDelete(this.#state, key));
@@ -298,28 +298,28 @@ export class NodeController implements Controller, RaftHost {
     requests: readonly NewPartitions[],
     validateOnly: boolean,
     deadline: Deadline,
-  ): Promise<readonly Row<TopicImage>[]> {
+  ): Promise<readonly Result<TopicImage>[]> {
     return await this.#commands.run({ kind: "createPartitions", requests }, deadline, validateOnly);
   }
-  async changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<null>[]> {
+  async changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Result<null>[]> {
     return await this.#commands.run({ kind: "changeConfigs", changes }, deadline, validateOnly);
   }
-  async changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>> {
+  async changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Result<null>> {
     // A node of an older version would store a subnet, and never apply it.
     const addsSubnet = changes.some((change) => change.type === "aclChanged" && change.isPresent && change.acl.host.includes("/"));
     const refusal = addsSubnet ? refusalBelowLevel(this.image, VERSION_LEVELS.elastic, "create an ACL for a subnet") : null;
     return refusal ?? (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
   }
-  async createNodeList(list: NodeListToCreate, deadline: Deadline): Promise<Row<null>> {
+  async createNodeList(list: NodeListToCreate, deadline: Deadline): Promise<Result<null>> {
     return (await this.#commands.run({ kind: "createNodeList", list }, deadline))[0];
   }
-  async joinNode(node: NodeToJoin, deadline: Deadline): Promise<Row<NodeId>> {
+  async joinNode(node: NodeToJoin, deadline: Deadline): Promise<Result<NodeId>> {
     return (await this.#commands.run({ kind: "joinNode", node }, deadline))[0];
   }
-  async updateNode(node: NodeImage, deadline: Deadline): Promise<Row<null>> {
+  async updateNode(node: NodeImage, deadline: Deadline): Promise<Result<null>> {
     return (await this.#commands.run({ kind: "updateNode", node }, deadline))[0];
   }
-  async removeNode(id: NodeId, deadline: Deadline, onlyIfLeaving = false): Promise<Row<null>> {
+  async removeNode(id: NodeId, deadline: Deadline, onlyIfLeaving = false): Promise<Result<null>> {
     return this.#refusalOfNew(`remove node ${id}`) ?? (await this.#commands.run({ kind: "removeNode", id, onlyIfLeaving }, deadline))[0];
   }
   async registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number> {
@@ -334,7 +334,7 @@ export class NodeController implements Controller, RaftHost {
   async handOverPartitions(broker: BrokerInstance, deadline: Deadline): Promise<void> {
     await this.#commands.run({ kind: "handOverPartitions", broker }, deadline, false, false);
   }
-  async changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]> {
+  async changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Result<PartitionImage>[]> {
     return await this.#commands.run({ kind: "changeInSync", leader: this.#settings.nodeId, changes }, deadline);
   }
   async electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]> {
@@ -347,20 +347,20 @@ export class NodeController implements Controller, RaftHost {
   compareLogs(partitions: readonly PartitionKey[] | null, deadline: Deadline): Promise<readonly PartitionToElect[]> {
     return this.#leaderTasks.logElections.compare(partitions, true, deadline);
   }
-  async reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]> {
+  async reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Result<PartitionImage>[]> {
     const tooOld = this.#refusalOfNew("move partitions");
     if (tooOld !== null) return reassignments.map(() => tooOld);
     return await this.#commands.run({ kind: "reassignPartitions", reassignments }, deadline);
   }
-  async changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Row<null>> {
+  async changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Result<null>> {
     const tooOld = this.#refusalOfNew(`${isVoter ? "add" : "remove"} voter ${id}`);
     return tooOld ?? (await this.#commands.run({ kind: "changeVoter", id, isVoter }, deadline))[0];
   }
-  async setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Row<null>> {
+  async setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Result<null>> {
     const tooOld = this.#refusalOfNew(`${isLeaving ? "remove" : "cancel the removal of"} node ${ids.join(" and node ")}`);
     return tooOld ?? (await this.#commands.run({ kind: "setLeaving", ids, isLeaving }, deadline))[0];
   }
-  async pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Row<null>> {
+  async pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Result<null>> {
     const tooOld = this.#refusalOfNew(`${isPinned ? "pin" : "unpin"} "${topic}"`);
     return tooOld ?? (await this.#commands.run({ kind: "pinTopic", topic, isPinned }, deadline))[0];
   }

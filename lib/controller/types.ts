@@ -15,7 +15,7 @@ import type {
   PartitionsToAdd as NewPartitions,
   PartitionToElect,
   Reassignment,
-  Row,
+  Result,
   TopicToCreate,
 } from "../state/metadata/mod.ts";
 import type { AccessRecord } from "../state/mod.ts";
@@ -25,7 +25,7 @@ import type { VersionLevels } from "./version_levels.ts";
 import type { MeasuredRoundTrips } from "../peers/mod.ts";
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
 
-export type { BrokerInstance, BrokerRegistration, ConfigChange, Election, InSyncChange, NewPartitions, PartitionKey, Reassignment, Row };
+export type { BrokerInstance, BrokerRegistration, ConfigChange, Election, InSyncChange, NewPartitions, PartitionKey, Reassignment, Result };
 
 /** Only a restore from the bucket chooses the id. */
 export interface NewTopic extends Partial<Pick<TopicToCreate, "topicId" | "restore" | "leaderEpoch">> {
@@ -96,17 +96,17 @@ export interface Controller {
    * Creates all topics with one Raft entry. With `validateOnly`, returns the same results without creating them. Results have the order of
    * `topics`.
    */
-  createTopics(topics: readonly NewTopic[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<TopicImage>[]>;
+  createTopics(topics: readonly NewTopic[], validateOnly: boolean, deadline: Deadline): Promise<readonly Result<TopicImage>[]>;
   deleteTopics(
     topics: readonly ({ readonly name: string } | { readonly topicId: Uuid })[],
     deadline: Deadline,
-  ): Promise<readonly Row<TopicImage>[]>;
-  createPartitions(requests: readonly NewPartitions[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<TopicImage>[]>;
-  changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Row<null>[]>;
+  ): Promise<readonly Result<TopicImage>[]>;
+  createPartitions(requests: readonly NewPartitions[], validateOnly: boolean, deadline: Deadline): Promise<readonly Result<TopicImage>[]>;
+  changeConfigs(changes: readonly ConfigChange[], validateOnly: boolean, deadline: Deadline): Promise<readonly Result<null>[]>;
   /** Changes users, ACLs and quotas with one Raft entry: all changes or none. The caller validates them. */
-  changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Row<null>>;
+  changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Result<null>>;
   /** Removes a node and its broker. Refuses while the node votes or has replicas. The removed process exits. */
-  removeNode(id: NodeId, deadline: Deadline, onlyIfLeaving?: boolean): Promise<Row<null>>;
+  removeNode(id: NodeId, deadline: Deadline, onlyIfLeaving?: boolean): Promise<Result<null>>;
   /**
    * Registers this node with its endpoints and returns its broker epoch. Called once per start, before clients can connect.
    * @param onCommitted called if another node has committed the registration, even if this node cannot apply it yet.
@@ -119,7 +119,7 @@ export interface Controller {
   /** Takes a broker out of the partitions that work without it. Resolves when the change is committed, like `unfenceBroker`. */
   handOverPartitions(broker: BrokerInstance, deadline: Deadline): Promise<void>;
   /** Proposes new in-sync replicas for partitions that this node leads. Results have the order of `changes`. */
-  changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;
+  changeInSync(changes: readonly InSyncChange[], deadline: Deadline): Promise<readonly Result<PartitionImage>[]>;
   /**
    * Elects the preferred (first) replica of each partition as its leader.
    * @param partitions null means all partitions that need an election.
@@ -130,16 +130,16 @@ export interface Controller {
   /** Returns the logs that an unclean election would compare now. Changes nothing. */
   compareLogs(partitions: readonly PartitionKey[] | null, deadline: Deadline): Promise<readonly PartitionToElect[]>;
   /** Starts, replaces or cancels moves of partitions, with one Raft entry. Does not wait for their end. Results have the same order. */
-  reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Row<PartitionImage>[]>;
+  reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Result<PartitionImage>[]>;
   /**
    * Adds or removes a voter by hand, and waits for the commit. Also sets `controller.quorum.size` to `manual`. A node that is leaving the
    * cluster needs no call: the controller takes its vote by itself.
    */
-  changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Row<null>>;
+  changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Result<null>>;
   /** Starts or cancels the removal of nodes: of all or of none. Does not wait for its end. */
-  setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Row<null>>;
+  setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Result<null>>;
   /** Excludes a topic from automatic balancing, or includes it again. */
-  pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Row<null>>;
+  pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Result<null>>;
   /** Needs the version level of the bucket. A command that no longer applies changes nothing, so read `image` afterward. */
   changeBucket(command: BucketCommand, deadline: Deadline): Promise<void>;
   /** Changes the level of a feature (KIP-584). */

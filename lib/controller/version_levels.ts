@@ -11,7 +11,7 @@ import {
   type MetadataImage,
   peerVersionOf,
   refused,
-  type Row,
+  type Result,
   VERSION_FEATURE,
   VERSION_LEVELS,
   versionLevel,
@@ -113,7 +113,7 @@ export class VersionLevels {
   }
 
   /** Raises the level at once, whatever the delay is. Refuses unless all nodes run and support the level. */
-  async raise(level: number, isDryRun: boolean, deadline: Deadline): Promise<Row<null>> {
+  async raise(level: number, isDryRun: boolean, deadline: Deadline): Promise<Result<null>> {
     const { level: current, nodes } = this.status();
     if (level < current) {
       return refused("INVALID_UPDATE_VERSION", `Cannot lower the version level from ${current} to ${level}: it only rises`);

@@ -12,7 +12,7 @@ const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000;
 const LOAD_BUFFER_BYTES = 1024 * 1024;
 
 /** The largest group, as a fraction of the node's memory. */
-const GROUP_SHARE = 1 / 16;
+const GROUP_FRACTION = 1 / 16;
 
 /** Maximum size of a batch in `__consumer_offsets`. The record of a group with 10,000 members has several MB. */
 const MESSAGE_BYTES_MAX = 8 * 1024 * 1024;
@@ -58,7 +58,7 @@ export function coordinatorSettings(
     get maxSize() {
       return settings.groupMaxSize;
     },
-    groupBytesMax: memoryBytes * GROUP_SHARE,
+    groupBytesMax: memoryBytes * GROUP_FRACTION,
     newMemberJoinTimeoutMs: NEW_MEMBER_JOIN_TIMEOUT_MS,
     get offsetMetadataMaxSize() {
       return settings.offsetMetadataMaxBytes;

@@ -12,12 +12,12 @@
 import { invariant } from "../invariant.ts";
 
 /** Total size of the requests that may be finished above the soft limit at the same time, as a fraction of `resumeBytes`. */
-const EXEMPT_SHARE = 1 / 2;
+const EXEMPT_FRACTION = 1 / 2;
 /** A reader gets a whole chunk, however short its request is. So the number of such requests is limited too. */
 const EXEMPT_READERS_MAX = 16;
 /** Limits for the requests that are finished out of turn: their number, and the size of each as a fraction of `resumeBytes`. */
 const OUT_OF_TURN_MAX = 16;
-const ORDINARY_SHARE = 1 / 8;
+const ORDINARY_FRACTION = 1 / 8;
 
 export interface ByteBudgetLimits {
   /** Soft limit: connections stop reading while more request bytes than this are in memory. */
@@ -136,7 +136,7 @@ export class ByteBudget {
   waitForRoom(reader: ByteReader): void {
     if (this.#queue.has(reader)) return;
     this.#pauses++;
-    const client = reader.frameBytes <= this.#limits.resumeBytes * ORDINARY_SHARE ? reader.client : null;
+    const client = reader.frameBytes <= this.#limits.resumeBytes * ORDINARY_FRACTION ? reader.client : null;
     this.#queue.set(reader, client);
     if (client !== null) this.#queueByClient.set(client, (this.#queueByClient.get(client) ?? new Set<ByteReader>()).add(reader));
     if (this.#next !== null && reader.loadRank < this.#next.loadRank) this.#next = reader;
@@ -173,8 +173,8 @@ export class ByteBudget {
     while (this.#queue.size > 0 && this.#held <= resumeBytes) {
       const reader = this.#next ??= this.#nextReader();
       if (this.#held + this.#partial > resumeBytes) {
-        const bytes = Math.max(reader.frameBytes, Math.floor(resumeBytes * EXEMPT_SHARE / EXEMPT_READERS_MAX));
-        if (this.#inTurnBytes > 0 && this.#inTurnBytes + bytes > resumeBytes * EXEMPT_SHARE) return this.#letThroughOutOfTurn();
+        const bytes = Math.max(reader.frameBytes, Math.floor(resumeBytes * EXEMPT_FRACTION / EXEMPT_READERS_MAX));
+        if (this.#inTurnBytes > 0 && this.#inTurnBytes + bytes > resumeBytes * EXEMPT_FRACTION) return this.#letThroughOutOfTurn();
         this.#exempt.add(reader);
         this.#inTurn.set(reader, bytes);
         this.#inTurnBytes += bytes;

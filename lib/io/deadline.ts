@@ -69,7 +69,7 @@ export interface DeadlineStats {
 }
 
 /** Upper bounds of the buckets of the `usedShare` histogram, as fractions of an operation's time limit. A final bucket is unbounded. */
-export const SHARE_BOUNDS: readonly number[] = [0.01, 0.1, 0.5, 1];
+export const FRACTION_BOUNDS: readonly number[] = [0.01, 0.1, 0.5, 1];
 
 /** Maximum number of distinct operation names in the metrics. Any further names are counted under `OTHER_OPS`. */
 const OPS_MAX = 256;

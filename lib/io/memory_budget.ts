@@ -1,14 +1,14 @@
 /**
- * Divides the memory of a node into one share for each kind of work that callers can cause (docs/decisions/73_memory_budget.md). A full
- * share slows down only its own kind of work. The rest of the memory is for the runtime, storage, metadata and garbage.
+ * Divides the memory of a node into one budget for each kind of work that callers can cause (docs/decisions/73_memory_budget.md). A full
+ * budget slows down only its own kind of work. The rest of the memory is for the runtime, storage, metadata and garbage.
  */
 import type { Deadlines } from "./deadline.ts";
 import { MemoryPool } from "./memory_pool.ts";
 
 const MIB = 1024 * 1024;
 
-/** Each share is a fraction of the node's memory, up to a size beyond which more memory does not help. */
-const SHARES = {
+/** Each budget is a fraction of the node's memory, up to a size beyond which more memory does not help. */
+const BUDGETS = {
   /** Received bytes, requests in progress and unsent responses of Kafka connections. Connections without a login count too. */
   connections: { fraction: 3 / 16, bytesMax: 4096 * MIB },
   /** Fetched records that wait for their sockets. Clients that hold none may get half as much again. */
@@ -31,21 +31,21 @@ const SHARES = {
   history: { fraction: 1 / 16, bytesMax: 256 * MIB },
 } as const;
 
-export type MemoryUse = keyof typeof SHARES;
+export type MemoryUse = keyof typeof BUDGETS;
 
-/** Returns the size in bytes of one share of a node that has `limitBytes` of memory, which may be Infinity. */
-export function memoryShare(use: MemoryUse, limitBytes: number): number {
-  const { fraction, bytesMax } = SHARES[use];
+/** Returns the size in bytes of one budget of a node that has `limitBytes` of memory, which may be Infinity. */
+export function budgetBytes(use: MemoryUse, limitBytes: number): number {
+  const { fraction, bytesMax } = BUDGETS[use];
   return Math.min(bytesMax, Math.floor(limitBytes * fraction));
 }
 
 /** Returns what one search by timestamp may decompress. Every producer can write a batch of a few KB that grows to this size. */
-export const timestampSearchBytes = (limitBytes: number): number => Math.floor(memoryShare("timestampSearches", limitBytes) / 3);
+export const timestampSearchBytes = (limitBytes: number): number => Math.floor(budgetBytes("timestampSearches", limitBytes) / 3);
 
 export class MemoryBudget {
   /** All memory that the node may use. Infinity if it is unknown. */
   readonly limitBytes: number;
-  // Each of two shares has two pools. A request may wait for the second while it holds a part of the first, but never the other way round.
+  // Each of two budgets has two pools. A request may wait for the second while it holds a part of the first, but never the other way round.
   /** Large bodies, until they are complete. */
   readonly arrivingBodies: MemoryPool;
   /** Complete bodies and their parsed values. */
@@ -58,7 +58,7 @@ export class MemoryBudget {
 
   constructor(limitBytes: number, deadlines: Deadlines) {
     this.limitBytes = limitBytes;
-    const pool = (use: MemoryUse, fraction: number) => new MemoryPool(Math.floor(this.shareOf(use) * fraction), deadlines);
+    const pool = (use: MemoryUse, fraction: number) => new MemoryPool(Math.floor(this.budgetOf(use) * fraction), deadlines);
     this.arrivingBodies = pool("httpBodies", 1 / 3);
     this.httpBodies = pool("httpBodies", 2 / 3);
     this.searchResults = pool("searches", 1 / 3);
@@ -66,8 +66,8 @@ export class MemoryBudget {
     this.timestampSearches = pool("timestampSearches", 1);
   }
 
-  /** Returns the size of a share in bytes. */
-  shareOf(use: MemoryUse): number {
-    return memoryShare(use, this.limitBytes);
+  /** Returns the size of a budget in bytes. */
+  budgetOf(use: MemoryUse): number {
+    return budgetBytes(use, this.limitBytes);
   }
 }

@@ -4,7 +4,7 @@ import type { Deadline, Deadlines } from "./deadline.ts";
 import { DeadlineExceeded } from "./errors.ts";
 
 /** Fraction of a pool that one client can get. The rest stays free for the others. */
-const CLIENT_SHARE = 3 / 4;
+const CLIENT_FRACTION = 3 / 4;
 
 export interface Reservation {
   /** Returns the memory to the pool. Must be called once. */
@@ -69,7 +69,7 @@ export class MemoryPool {
   }
 
   get #clientBytesMax(): number {
-    return Math.floor(this.limitBytes * CLIENT_SHARE);
+    return Math.floor(this.limitBytes * CLIENT_FRACTION);
   }
 
   #reserve(client: string, bytes: number): Reservation {

@@ -11,14 +11,14 @@ export {
   type Deadline,
   type Deadlines,
   type DeadlineStats,
+  FRACTION_BOUNDS,
   type Late,
   narrow,
   OTHER_OPS,
   type Resolver,
-  SHARE_BOUNDS,
   type TimerHandle,
 } from "./deadline.ts";
-export { MemoryBudget, memoryShare, type MemoryUse, timestampSearchBytes } from "./memory_budget.ts";
+export { budgetBytes, MemoryBudget, type MemoryUse, timestampSearchBytes } from "./memory_budget.ts";
 export { MemoryPool, type Reservation } from "./memory_pool.ts";
 export { listAll } from "./objects/listing.ts";
 export { RunningCalls } from "./objects/running_calls.ts";

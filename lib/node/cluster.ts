@@ -16,7 +16,7 @@ import {
 import { type LocalCluster, type LocalNode, PeerNetwork, type PeerSecurity, peerSettingsFor, type RoundTrips } from "../peers/mod.ts";
 import type { Io } from "../io/mod.ts";
 import { OutdatedCheck } from "./repair.ts";
-import { Roster, type Seat } from "./roster.ts";
+import { type NodeIdentity, Roster } from "./roster.ts";
 import { StartWait } from "./start_wait.ts";
 import { type NodeId, toNumberOrInfinity, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import { copyRates, type InSyncController, ReplicaReceiver, Replicator, type SenderSettings } from "../replication/mod.ts";
@@ -37,7 +37,7 @@ function watchStalls(storage: Storage, raft: RaftPeers, stallMs: number): DiskSt
   const { io, delays } = raft.network.context;
   const countVoters = () => ({ all: raft.voters.length, others: raft.voters.filter((id) => id !== raft.network.nodeId).length });
   const stalls = new DiskStalls({ io, countVoters, probeDisks: (done) => raft.probeDisks(done), delays, stallMs });
-  stalls.follow(() => storage.setPatient(stalls.state === "waiting"));
+  stalls.follow(() => storage.extendDeadlines(stalls.state === "waiting"));
   storage.onHealth(({ state }) => stalls.setStalled(state === "stalled" || state === "failed"));
   return stalls;
 }
@@ -46,7 +46,7 @@ function watchStalls(storage: Storage, raft: RaftPeers, stallMs: number): DiskSt
 export function peerNetwork(
   io: Io,
   local: Omit<LocalNode, "nodeId" | "incarnationId" | "voters"> & { readonly cluster: LocalCluster },
-  { nodeId, founders }: Seat,
+  { nodeId, founders }: NodeIdentity,
   settings: BrokerSettings,
 ): PeerNetwork {
   const own = { ...local, nodeId, incarnationId: randomUuid(io), voters: sameVoters(founders) };
@@ -57,7 +57,7 @@ export interface ClusterLinksOptions {
   readonly io: Io;
   readonly settings: BrokerSettings;
   readonly storage: NodeStorage;
-  readonly seat: Seat;
+  readonly self: NodeIdentity;
   readonly directory: string;
   readonly security: PeerSecurity;
   /** Null if this node does not know the cluster id yet. */
@@ -86,7 +86,7 @@ export class ClusterLinks {
   readonly outgoing: OutgoingRequests;
   #controller: NodeController | null = null;
 
-  constructor({ io, settings, storage, seat, directory, security, clusterId, interrupt, tuning, levels }: ClusterLinksOptions) {
+  constructor({ io, settings, storage, self, directory, security, clusterId, interrupt, tuning, levels }: ClusterLinksOptions) {
     const controller = () => this.#controller;
     this.disk = new OutdatedCheck(io, storage, controller, interrupt);
     const local = {
@@ -100,15 +100,15 @@ export class ClusterLinks {
       probeDisk: (done: () => void) => storage.probe(done),
     };
     const { directoryId } = storage.identity;
-    this.roster = new Roster({ io, seat, directory, directoryId, security, clusterId: local.clusterId, onRefused: interrupt });
-    const network = this.network = peerNetwork(io, { ...local, cluster: this.roster }, seat, settings);
+    this.roster = new Roster({ io, self, directory, directoryId, security, clusterId: local.clusterId, onRefused: interrupt });
+    const network = this.network = peerNetwork(io, { ...local, cluster: this.roster }, self, settings);
     this.roundTrips = network.context.roundTrips;
     this.raft = new RaftPeers(network);
     this.stalls = watchStalls(storage, this.raft, toNumberOrInfinity(settings.walSyncStallMs));
     this.wait = new StartWait(this.raft, controller, settings.bucketUrl !== "");
     this.commands = new RemoteCommands(network);
     const lagMs = toNumberOrInfinity(settings.replicaLagTimeMaxMs);
-    const rates = copyRates(io.clock, seat.nodeId, () => this.#controller!.image, { ...settings });
+    const rates = copyRates(io.clock, self.nodeId, () => this.#controller!.image, { ...settings });
     this.replicator = new Replicator(network, inSyncController(io, () => this.#controller!), { lagMs, ...tuning }, rates);
     this.commands.elections.onRequest = (partitions) => this.replicator.electPreferred(partitions);
     this.receiver = new ReplicaReceiver(network);

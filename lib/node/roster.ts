@@ -18,7 +18,7 @@ import {
   requestJoin,
 } from "../peers/mod.ts";
 import { type NodeId, nodeId, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
-import { type MetadataImage, type NodeImage, type Row, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
+import { type MetadataImage, type NodeImage, type Result, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
 import { writeNodeListFile } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { JOIN_MS, joinRequest, listIn } from "./join.ts";
@@ -36,14 +36,14 @@ const EXIT_MS = 2_000;
 const log = logOf("node");
 
 /** What a node of a cluster knows about itself before it connects to the others. */
-export interface Seat {
+export interface NodeIdentity {
   readonly nodeId: NodeId;
   readonly founders: readonly NodeId[];
   readonly list: ClusterList | null;
   readonly cluster: ClusterAddresses;
 }
 
-export function nodeListOf({ nodeId: id, list, cluster }: Seat): NodeList {
+export function nodeListOf({ nodeId: id, list, cluster }: NodeIdentity): NodeList {
   const configured = cluster.voters.map(({ id, host, port }) => ({ id: nodeId(id), address: { host, port } }));
   return new NodeList({ id, address: cluster.advertised }, configured, list);
 }
@@ -55,7 +55,7 @@ export const removalOf = (id: number): string =>
 
 export interface RosterOptions {
   readonly io: Io;
-  readonly seat: Seat;
+  readonly self: NodeIdentity;
   readonly directory: string;
   readonly directoryId: Uuid;
   readonly security: PeerSecurity;
@@ -82,8 +82,8 @@ export class Roster {
 
   constructor(options: RosterOptions) {
     this.#options = options;
-    this.nodes = nodeListOf(options.seat);
-    this.#stored = JSON.stringify(options.seat.list?.nodes ?? null);
+    this.nodes = nodeListOf(options.self);
+    this.#stored = JSON.stringify(options.self.list?.nodes ?? null);
   }
 
   /** Whether this node may take part in the first election of a new cluster. False while it knows of a node with data. */
@@ -127,12 +127,12 @@ export class Roster {
   removed(): void {
     if (this.#phase === "running" && this.#exit === null) log("info", "This node was removed from the cluster, and stops in a moment");
     this.#isRemoved = true;
-    this.#end(removalOf(this.#options.seat.nodeId), 0, EXIT_MS);
+    this.#end(removalOf(this.#options.self.nodeId), 0, EXIT_MS);
   }
 
   /** Ends a first node that has lost its data and has started a new cluster. Clients of the old cluster would otherwise write to it. */
   claimedBy(other: Introduction): void {
-    const { nodeId: id, founders } = this.#options.seat;
+    const { nodeId: id, founders } = this.#options.self;
     const { list } = this.nodes;
     if (list === null || [...founders, ...list.nodes.map((node) => node.id)].some((each) => each !== id)) return;
     const why = `this node is a cluster of its own, but a running cluster has node ${id} at this address. If this node has lost its ` +
@@ -163,7 +163,7 @@ export class Roster {
     this.nodes.replace({ originId: image.originId, index: image.index, nodes: this.#listed });
     if (!isNew || this.#phase === "closed") return;
     if (this.#storing === null && JSON.stringify(this.#listed) !== this.#stored) this.#storing = this.#store();
-    if (this.#phase !== "catching up" && !image.nodes.has(this.#options.seat.nodeId)) this.removed();
+    if (this.#phase !== "catching up" && !image.nodes.has(this.#options.self.nodeId)) this.removed();
   }
 
   /** Writes the file until it has the current list. After a failure, the next change of a node or a broker tries again. */
@@ -184,7 +184,7 @@ export class Roster {
   // ── this node's entry ───────────────────────────────────────────────────────────────────────────────────────────────
 
   get #entry(): NodeImage {
-    const { seat: { nodeId: id, cluster: { advertised: address, isBroker, mayVote } }, directoryId } = this.#options;
+    const { self: { nodeId: id, cluster: { advertised: address, isBroker, mayVote } }, directoryId } = this.#options;
     return { id, address, isBroker, mayVote, directoryId, hasMoved: this.nodes.announcement.hasMoved };
   }
 
@@ -192,14 +192,14 @@ export class Roster {
   async #updateEntry(deadline: Deadline): Promise<string | null> {
     const controller = this.#controller!;
     if (versionLevel(controller.image) < VERSION_LEVELS.elastic) return null;
-    const refusalIn = (row: Row<null>) => row.ok ? null : row.message;
+    const refusalIn = (row: Result<null>) => row.ok ? null : row.message;
     if (controller.image.originId === ZERO_UUID) {
       const refusal = refusalIn(
         await controller.createNodeList({ originId: randomUuid(this.#options.io), founders: this.#founders() }, deadline),
       );
       if (refusal !== null) return refusal;
     }
-    const [known, entry] = [controller.image.nodes.get(this.#options.seat.nodeId), this.#entry];
+    const [known, entry] = [controller.image.nodes.get(this.#options.self.nodeId), this.#entry];
     if (known === undefined) return (this.removed(), null);
     const isCurrent = isSameAddress(known.address, entry.address) && known.directoryId === entry.directoryId &&
       known.isBroker === entry.isBroker && known.mayVote === entry.mayVote;
@@ -215,9 +215,9 @@ export class Roster {
 
   /** Stores the entry of a founder after the version level has risen. */
   #updateEntryIfNeeded(): void {
-    const { io, seat } = this.#options;
+    const { io, self } = this.#options;
     const { image } = this.#controller!;
-    const isMissing = image.originId === ZERO_UUID || image.nodes.get(seat.nodeId)?.directoryId === ZERO_UUID;
+    const isMissing = image.originId === ZERO_UUID || image.nodes.get(self.nodeId)?.directoryId === ZERO_UUID;
     if (this.#isRegistering || !isMissing || versionLevel(image) < VERSION_LEVELS.elastic) return;
     this.#isRegistering = true;
     const update = async (): Promise<void> => {
@@ -236,28 +236,28 @@ export class Roster {
 
   /** Asks the addresses in the settings for their lists, in case all nodes have moved since this one last ran. */
   #lookUpLater(): void {
-    const { io, seat, security, directoryId, clusterId, onRefused } = this.#options;
+    const { io, self, security, directoryId, clusterId, onRefused } = this.#options;
     this.#timer = io.timers.after(LOOKUP_MS, async () => {
       const { originId } = this.nodes.announcement;
       const request = {
-        ...joinRequest(seat.cluster, directoryId),
-        nodeId: seat.nodeId,
+        ...joinRequest(self.cluster, directoryId),
+        nodeId: self.nodeId,
         clusterId: clusterId(),
         originId,
         isLookup: true,
         versionLevelMax: 0,
       };
       // The founders of a cluster without a list have all addresses, and may run a version without this request.
-      for (const contact of originId === ZERO_UUID && seat.cluster.isFounder ? [] : seat.cluster.contacts) {
+      for (const contact of originId === ZERO_UUID && self.cluster.isFounder ? [] : self.cluster.contacts) {
         const response = await requestJoin(io, security, contact, request, io.deadlines.in("look up nodes", LOOKUP_MS));
         if (this.#phase !== "catching up") return;
         if (response.problem === null) {
           // Such a list adds nothing to the settings. It would keep an empty node from founding a cluster after the last disk is lost.
-          const hasOnlyFounders = response.nodes.every(({ id, hasMoved }) => seat.founders.includes(nodeId(id)) && !hasMoved);
+          const hasOnlyFounders = response.nodes.every(({ id, hasMoved }) => self.founders.includes(nodeId(id)) && !hasMoved);
           if (this.nodes.list === null && hasOnlyFounders) continue;
           this.nodes.replace(listIn(response));
           this.nodes.heard(nodeId(response.responderId), response);
-        } else if (response.isFinal && !seat.cluster.isFounder && !this.hasController) {
+        } else if (response.isFinal && !self.cluster.isFounder && !this.hasController) {
           return onRefused(
             new SettingsRefused(`Cannot join the cluster at "${formatAddress(contact.host, contact.port)}": ${response.problem}`),
           );
@@ -269,7 +269,7 @@ export class Roster {
 
   /** Answers a node that has authenticated. @param remoteHost the host from which it has connected. */
   async answer(request: JoinRequest, remoteHost: string): Promise<JoinResponse | JoinProblem> {
-    const { io, seat } = this.#options;
+    const { io, self } = this.#options;
     const controller = this.#controller;
     if (controller === null || this.nodes.list === null) {
       const isOld = controller !== null && this.#phase === "running";
@@ -278,8 +278,8 @@ export class Roster {
         : "it is starting";
       return { problem, isFinal: false };
     }
-    if (!request.isLookup && request.nodeId === seat.nodeId) {
-      return { problem: `it is node ${seat.nodeId} itself. Start this node with another id, or without one`, isFinal: true };
+    if (!request.isLookup && request.nodeId === self.nodeId) {
+      return { problem: `it is node ${self.nodeId} itself. Start this node with another id, or without one`, isFinal: true };
     }
     const problem = this.#problemWith(request, remoteHost, controller.image);
     if (problem !== null) return { problem, isFinal: true };
@@ -307,8 +307,8 @@ export class Roster {
       hasMoved: hasMoved === true,
       hasReported: hasMoved !== null,
     }));
-    const cluster = { clusterId: this.#options.clusterId(), founders: seat.founders, nodes };
-    return { ...this.nodes.announcement, ...cluster, problem: null, isFinal: true, nodeId: id, responderId: seat.nodeId };
+    const cluster = { clusterId: this.#options.clusterId(), founders: self.founders, nodes };
+    return { ...this.nodes.announcement, ...cluster, problem: null, isFinal: true, nodeId: id, responderId: self.nodeId };
   }
 
   /** Returns whether a node with this id runs. A new node with its id would replace it at its next restart, without its records. */

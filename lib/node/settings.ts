@@ -3,7 +3,7 @@ import { type NodeId, toNumberOrInfinity, type Uuid } from "../protocol/mod.ts";
 import { type BrokerLimits, DEFAULT_LIMITS, FETCH_SESSION_LIMITS } from "../broker/mod.ts";
 import type { BrokerSettings, NodeSettings } from "../config/mod.ts";
 import { type ControllerSettings, loneController, metadataRules, type RaftDriverSettings, raftSettingsFor } from "../controller/mod.ts";
-import { type Io, memoryShare, timestampSearchBytes } from "../io/mod.ts";
+import { budgetBytes, type Io, timestampSearchBytes } from "../io/mod.ts";
 import type { RoundTrips } from "../peers/mod.ts";
 import { VERSION_LEVEL_MAX } from "../state/mod.ts";
 import { DEFAULT_STORAGE_SETTINGS, MEMORY_STORAGE_SETTINGS, type StorageSettings } from "../storage/mod.ts";
@@ -15,9 +15,9 @@ export const memoryLimit = ({ memoryLimitBytes }: BrokerSettings, io: Pick<Io, "
   memoryLimitBytes < 0 ? io.memoryBytes ?? Infinity : toNumberOrInfinity(memoryLimitBytes);
 
 /** The largest cache of segment indexes, as a fraction of the node's memory. */
-const INDEX_CACHE_SHARE = 1 / 32;
+const INDEX_CACHE_FRACTION = 1 / 32;
 /** The most replayed records that a start keeps in memory, as a fraction of the node's memory. */
-const RECOVERY_SHARE = 1 / 8;
+const RECOVERY_FRACTION = 1 / 8;
 
 /** Returns `wanted`, or a fraction of the node's memory if that is less. */
 const fitting = (wanted: number, memoryBytes: number, share: number): number => Math.min(wanted, Math.floor(memoryBytes * share));
@@ -30,7 +30,7 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean, mem
     commitBytesMax: settings.walCommitBytesMax,
     largeCommitBytes: settings.walLargeCommitBytes,
     queueBytesMax: settings.walQueueBytesMax,
-    tailHeldBytesMax: Math.min(DEFAULT_STORAGE_SETTINGS.tailHeldBytesMax, Math.floor(requestBytesSoft(settings) * TAIL_SHARE)),
+    tailHeldBytesMax: Math.min(DEFAULT_STORAGE_SETTINGS.tailHeldBytesMax, Math.floor(requestBytesSoft(settings) * TAIL_FRACTION)),
     syncStalledMs: toNumberOrInfinity(settings.walSyncStallMs),
     syncFatalMs: toNumberOrInfinity(settings.walSyncExitMs),
     minFreeBytes: settings.logMinFreeBytes < 0 ? null : toNumberOrInfinity(settings.logMinFreeBytes),
@@ -38,8 +38,8 @@ export function storageSettings(settings: BrokerSettings, inMemory: boolean, mem
     producersPerLogMax: settings.producersPerPartitionMax,
     retentionCheckMs: toNumberOrInfinity(settings.logRetentionCheckIntervalMs),
     compactionBufferBytes: toNumberOrInfinity(settings.logCleanerDedupeBufferSize),
-    indexCacheBytes: fitting(DEFAULT_STORAGE_SETTINGS.indexCacheBytes, memoryBytes, INDEX_CACHE_SHARE),
-    recoveryMemoryBytes: fitting(DEFAULT_STORAGE_SETTINGS.recoveryMemoryBytes, memoryBytes, RECOVERY_SHARE),
+    indexCacheBytes: fitting(DEFAULT_STORAGE_SETTINGS.indexCacheBytes, memoryBytes, INDEX_CACHE_FRACTION),
+    recoveryMemoryBytes: fitting(DEFAULT_STORAGE_SETTINGS.recoveryMemoryBytes, memoryBytes, RECOVERY_FRACTION),
     searchedBytesMax: timestampSearchBytes(memoryBytes),
     scrubBytesPerSecond: toNumberOrInfinity(settings.logScrubBytesPerSecond),
     scrubIntervalMs: toNumberOrInfinity(settings.logScrubIntervalMs),
@@ -93,7 +93,7 @@ const REQUEST_BYTES_MAX = 2 ** 50;
  * Keep this below 2/3. Connections pause when the request memory is full, and resume only when usage falls to 2/3. If unflushed records
  * could take more than that, all connections could stay paused until the next checkpoint.
  */
-const TAIL_SHARE = 1 / 6;
+const TAIL_FRACTION = 1 / 6;
 
 const requestBytesSoft = ({ queuedMaxRequestBytes }: BrokerSettings): number =>
   queuedMaxRequestBytes < 1 ? DEFAULT_REQUEST_BYTES : Math.min(toNumberOrInfinity(queuedMaxRequestBytes), REQUEST_BYTES_MAX);
@@ -103,29 +103,29 @@ const BYTES_PER_CONNECTION = 128 * 1024;
 /** Memory of the node for each array element that a request may have, and for each partition in the fetch sessions. */
 const BYTES_PER_ELEMENT = 16 * 1024;
 /** The largest request with records and the largest response, as a fraction of the node's memory. */
-const FRAME_SHARE = 1 / 16;
+const FRAME_FRACTION = 1 / 16;
 /** The largest request without records, as a fraction of the node's memory. */
-const PLAIN_FRAME_SHARE = 1 / 128;
+const PLAIN_FRAME_FRACTION = 1 / 128;
 /** A node must answer Raft's heartbeats and its light clients in time. */
 const TURN_MS_MAX = 50;
 
 /** @param memoryBytes the memory of the node, which may be Infinity. */
 export function kafkaLimits(settings: BrokerSettings, memoryBytes: number) {
   const soft = requestBytesSoft(settings);
-  const frameBytesMax = fitting(settings.socketRequestMaxBytes, memoryBytes, FRAME_SHARE);
+  const frameBytesMax = fitting(settings.socketRequestMaxBytes, memoryBytes, FRAME_FRACTION);
   return {
     frameBytesMax,
-    plainFrameBytesMax: fitting(frameBytesMax, memoryBytes, PLAIN_FRAME_SHARE),
+    plainFrameBytesMax: fitting(frameBytesMax, memoryBytes, PLAIN_FRAME_FRACTION),
     lightFrameBytesMax: Math.min(DEFAULT_LIMITS.lightFrameBytesMax, Math.floor(Math.min(soft, settings.walQueueBytesMax) / 16)),
     requestElementsMax: fitting(DEFAULT_LIMITS.requestElementsMax, memoryBytes, 1 / BYTES_PER_ELEMENT),
-    responseBytesMax: fitting(DEFAULT_LIMITS.responseBytesMax, memoryBytes, FRAME_SHARE),
+    responseBytesMax: fitting(DEFAULT_LIMITS.responseBytesMax, memoryBytes, FRAME_FRACTION),
     inFlightBytesSoft: soft,
     inFlightBytesResume: Math.floor(soft * 2 / 3),
     // Must hold the soft limit, and the requests that may exceed it.
-    inFlightBytesHard: Math.max(memoryShare("connections", memoryBytes), 2 * soft + frameBytesMax),
+    inFlightBytesHard: Math.max(budgetBytes("connections", memoryBytes), 2 * soft + frameBytesMax),
     requestsInFlightMax: settings.connectionRequestsMax,
     unsentBytesMax: settings.connectionOutputBytesMax,
-    unsentBytesTotal: memoryShare("fetches", memoryBytes),
+    unsentBytesTotal: budgetBytes("fetches", memoryBytes),
     idleMs: toNumberOrInfinity(settings.connectionsMaxIdleMs),
     connectionsMax: fitting(settings.maxConnections, memoryBytes, 1 / BYTES_PER_CONNECTION),
     connectionsPerIpMax: settings.maxConnectionsPerIp,

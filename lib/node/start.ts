@@ -89,7 +89,7 @@ import { ClusterLinks, DISK_STALLED, followHealth, peerNetwork } from "./cluster
 import { rewind } from "./old_copies/rewind.ts";
 import { openOrRepair, OutdatedDirectory, type Remedy } from "./repair.ts";
 import { findPlace } from "./join.ts";
-import { nodeListOf, type Seat } from "./roster.ts";
+import { type NodeIdentity, nodeListOf } from "./roster.ts";
 import { SettingsRefused, START_MS, StartAttempt } from "./start_attempt.ts";
 import { type BoundListener, type NodeParts, stopNode } from "./stop.ts";
 import { NodeTls } from "./tls.ts";
@@ -243,7 +243,7 @@ async function start(options: NodeOptions, remedy: Remedy): Promise<RunningNode>
     const { io, createBucket } = await openBucket(early);
     const facts = new FactCollector(early.io, early.settings);
     const http = await openHttpListeners(early, facts);
-    const context = await takeSeat({ ...early, io }, facts);
+    const context = await findIdentity({ ...early, io }, facts);
     const { storage, topicNames } = await openDataDirectory(context, remedy, facts);
     const links = await connectToCluster(context, storage, facts);
     const { controller, rules } = await startController(context, storage, links, topicNames);
@@ -301,8 +301,8 @@ interface Plan {
 /** The argument of the steps before the node knows its id. */
 type EarlyContext = NodeOptions & Plan & { readonly attempt: StartAttempt; readonly memory: MemoryBudget; readonly tls: NodeTls };
 
-/** The first argument of each later step of the start. `seat` is null for a single node. */
-type StartContext = EarlyContext & { readonly nodeId: NodeId; readonly seat: Seat | null };
+/** The first argument of each later step of the start. `self` is null for a single node. */
+type StartContext = EarlyContext & { readonly nodeId: NodeId; readonly self: NodeIdentity | null };
 
 /** The modules that hold the data of a node. All later steps build on them. */
 interface Core extends Pick<NodeParts, "links" | "controller" | "replicas"> {
@@ -331,10 +331,10 @@ async function loadCertificates({ tls, listeners, attempt }: EarlyContext): Prom
 }
 
 /** Finds out which node this is. A new node joins its cluster here. All later steps use the time of the cluster. */
-async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<StartContext> {
+async function findIdentity(context: EarlyContext, facts: FactCollector): Promise<StartContext> {
   const { config, settings, cluster, tls, tuning } = context;
   const configured = toNodeId(settings.nodeId);
-  if (cluster === null) return { ...context, nodeId: configured, seat: null };
+  if (cluster === null) return { ...context, nodeId: configured, self: null };
   const place = await findPlace({
     ...context,
     cluster,
@@ -347,7 +347,7 @@ async function takeSeat(context: EarlyContext, facts: FactCollector): Promise<St
   const nodeId = place.nodeId ?? configured;
   config.setDefaults(new Map([["node.id", String(nodeId)]]));
   const io = { ...context.io, clock: new ClusterClock(context.io.clock) };
-  return { ...context, io, nodeId, seat: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
+  return { ...context, io, nodeId, self: { nodeId, cluster, founders: place.founders ?? [nodeId], list: place.list } };
 }
 
 async function openHttpListeners({ io, config, settings, meter, attempt, tls, memory }: EarlyContext, facts: FactCollector) {
@@ -362,7 +362,7 @@ async function openHttpListeners({ io, config, settings, meter, attempt, tls, me
       needsLogin: httpNeedsLogin(config),
       origins: settings.adminOrigins,
       hosts: hostNamesOf(settings),
-      memoryBytes: memory.shareOf("httpConnections"),
+      memoryBytes: memory.budgetOf("httpConnections"),
     };
     const server = await listen(io, { host: parsed.value.host || "0.0.0.0", port: parsed.value.port }, attempt.deadline, security);
     attempt.onFailure(() => server.close());
@@ -376,11 +376,11 @@ async function openHttpListeners({ io, config, settings, meter, attempt, tls, me
 
 /** Recovers the data. A node of a cluster repairs damaged files with the help of the other nodes. */
 async function openDataDirectory(context: StartContext, { repair, forkIndex }: Remedy, facts: FactCollector) {
-  const { io, settings, nodeId, seat, directory, inMemory, tuning, attempt } = context;
+  const { io, settings, nodeId, self, directory, inMemory, tuning, attempt } = context;
   const options = {
     ...storageSettings(settings, inMemory, context.memory.limitBytes),
-    voters: seat?.founders ?? [nodeId],
-    isInCluster: seat !== null,
+    voters: self?.founders ?? [nodeId],
+    isInCluster: self !== null,
     compactionPause: compactionPause(context.config),
     ...tuning?.storage,
   };
@@ -389,15 +389,15 @@ async function openDataDirectory(context: StartContext, { repair, forkIndex }: R
   const open = (repair: DirectoryRepair | null) => openStorage(io, { ...options, log: topicNames.log, repair }, directory, false);
   const network = async (removed: () => void) => {
     const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
-    const cluster = { nodes: nodeListOf(seat!), removed };
-    return peerNetwork(io, { security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null, cluster }, seat!, settings);
+    const cluster = { nodes: nodeListOf(self!), removed };
+    return peerNetwork(io, { security: context.tls.ofPeers(), clusterId: () => identity?.clusterId ?? null, cluster }, self!, settings);
   };
-  const hasOthers = seat !== null && nodeListOf(seat).nodes.some(({ id }) => id !== nodeId);
+  const hasOthers = self !== null && nodeListOf(self).nodes.some(({ id }) => id !== nodeId);
   const onProblem = (problem: string | null) => facts.startProblem = problem;
   const storage =
     await (!hasOthers ? open(repair ?? null) : openOrRepair({ directory, open, network, attempt, onProblem }, repair ?? null));
   attempt.onFailure(() => storage.close(attempt.deadline));
-  if (seat === null && storage.identity.voters !== undefined) {
+  if (self === null && storage.identity.voters !== undefined) {
     const list = await readNodeListFile(io, directory, io.deadlines.in("start", START_MS)) as ClusterList | null;
     refuseWithoutPeers(directory, list?.nodes.length ?? 0);
   }
@@ -415,13 +415,13 @@ function refuseWithoutPeers(directory: string, nodeCount: number): void {
 
 /** Listens for the other nodes and connects to them. Returns null for a single node. */
 async function connectToCluster(context: StartContext, storage: NodeStorage, facts: FactCollector): Promise<ClusterLinks | null> {
-  const { io, settings, seat, directory, clusterId, tuning, attempt } = context;
-  if (seat === null) return null;
+  const { io, settings, self, directory, clusterId, tuning, attempt } = context;
+  if (self === null) return null;
   const links = new ClusterLinks({
     io,
     settings,
     storage,
-    seat,
+    self,
     directory,
     security: context.tls.ofPeers(),
     clusterId: clusterId ?? storage.identity.clusterId,
@@ -431,18 +431,18 @@ async function connectToCluster(context: StartContext, storage: NodeStorage, fac
   });
   attempt.onFailure(() => links.close());
   facts.connect(links);
-  await links.network.start(seat.cluster.listen);
+  await links.network.start(self.cluster.listen);
   // Keep the files after a failed start if the node has voted or stored Raft entries. Raft requires that it remembers them.
-  attempt.isUnused = () => links.term === 0 && seat.list === null;
+  attempt.isUnused = () => links.term === 0 && self.list === null;
   return links;
 }
 
 /** Starts Raft and waits until the metadata is usable. */
 async function startController(context: StartContext, storage: NodeStorage, links: ClusterLinks | null, topicNames: TopicNameLog) {
-  const { io, config, nodeId, seat, clusterId, directory, tuning, attempt } = context;
+  const { io, config, nodeId, self, clusterId, directory, tuning, attempt } = context;
   const cluster = links &&
     {
-      voters: seat!.founders,
+      voters: self!.founders,
       roundTrips: links.roundTrips,
       toleratedPauseMs: () => links.network.context.delays.toleratedMs("pauseMs"),
       mayFound: () => links.roster.mayFound,
@@ -458,7 +458,7 @@ async function startController(context: StartContext, storage: NodeStorage, link
   refuseOtherCluster(controller, clusterId, directory);
   followBrokerConfigs(controller, nodeId, config);
   if (links === null) refuseWithoutPeers(directory, controller.image.nodes.size);
-  else followClusterSize(controller, seat!.founders, config);
+  else followClusterSize(controller, self!.founders, config);
   return { controller, rules: settings.rules };
 }
 
@@ -518,7 +518,7 @@ function createBroker(
   createBucket: (services: Services) => NodeBucket | null,
 ) {
   const { io, nodeId, settings, config } = context;
-  const schemas = new SchemaLog(io, schemaTopic(() => services), context.memory.shareOf("registry"));
+  const schemas = new SchemaLog(io, schemaTopic(() => services), context.memory.budgetOf("registry"));
   const services: RegistryServices = {
     io,
     nodeId,
@@ -536,13 +536,13 @@ function createBroker(
       return shares;
     },
     shareSessions: new ShareSessions(
-      { sessionsMax: settings.groupShareMaxShareSessions, bytesMax: context.memory.shareOf("shareGroups") / 4 },
+      { sessionsMax: settings.groupShareMaxShareSessions, bytesMax: context.memory.budgetOf("shareGroups") / 4 },
       ({ groupId, memberId, used }) => shares.releaseAll(groupId, memberId, [...used.values()]),
     ),
     transactionPartitions: new TransactionPartitions(nodeId, controller, coordinators.transactions, coordinators.nodeRequests),
     fetchSessions: new FetchSessions(io.clock, io.random("fetch-session"), fetchSessionLimits(settings, context.memory.limitBytes)),
     memory: context.memory,
-    fetchBudget: new FetchBudget(io.deadlines, context.memory.shareOf("fetches")),
+    fetchBudget: new FetchBudget(io.deadlines, context.memory.budgetOf("fetches")),
     delayedFetches: new DelayedFetches(io.deadlines),
     advertisedCheck: new AdvertisedCheck(io.clock, io.net.gateways ?? []),
     stoppedBrokers: new StoppedBrokers(io.clock, controller),
@@ -550,7 +550,7 @@ function createBroker(
     faults: context.faults ?? (settings.adminFaultsEnable ? new FaultSet() : undefined),
     recordCheck: new SchemaCheck(io, settings, schemas),
     schemas,
-    schemaParser: new SchemaParser(io, context.memory.shareOf("registry")),
+    schemaParser: new SchemaParser(io, context.memory.budgetOf("registry")),
     execute: (...request) => execute(...request),
   };
   const shares: Shares = new Shares(services);
@@ -589,10 +589,10 @@ function checkCleanupDefaults(
   { services, bucket }: ReturnType<typeof createBroker>,
   facts: FactCollector,
 ): Promise<void> {
-  const { nodeId, seat, topics = [], attempt } = context;
+  const { nodeId, self, topics = [], attempt } = context;
   const isEmpty = !controller.image.brokers.has(nodeId) || hasLostData(controller.image, nodeId, storage.identity.directoryId);
   return attempt.unlessInterrupted(
-    checkCleanup(services, facts, { isEmptyBroker: isEmpty && seat?.cluster.isBroker === true, topics, bucket }),
+    checkCleanup(services, facts, { isEmptyBroker: isEmpty && self?.cluster.isBroker === true, topics, bucket }),
   );
 }
 
@@ -608,7 +608,7 @@ async function listen({ listeners, attempt, tls }: StartContext, server: KafkaSe
 
 /** Registers this node, and its broker if it has one. The broker can lead partitions from then on. */
 async function register(
-  { io, nodeId, seat, settings, attempt }: StartContext,
+  { io, nodeId, self, settings, attempt }: StartContext,
   { storage, links, controller, replicas }: Core,
   { server, listeners, rules }: Pick<NodeParts, "server" | "listeners"> & { readonly rules: MetadataRules },
 ): Promise<Membership> {
@@ -632,7 +632,7 @@ async function register(
   // Watch the disk before registering: from then on, producers may have to wait for this node.
   if (links !== null) followHealth({ storage, controller, membership, server, links, nodeId });
   if (links !== null) await attempt.untilAnswered((deadline) => links.roster.register(deadline));
-  if (seat?.cluster.isBroker !== false) {
+  if (self?.cluster.isBroker !== false) {
     storage.brokerEpoch = links === null
       ? await attempt.unlessInterrupted(membership.register(registration, attempt.deadline))
       : await attempt.untilAnswered((deadline) => membership.register(registration, deadline));
@@ -643,10 +643,10 @@ async function register(
   return membership;
 }
 
-async function createBootTopics({ settings, seat, topics = [], attempt }: StartContext, { links, controller }: Core): Promise<void> {
+async function createBootTopics({ settings, self, topics = [], attempt }: StartContext, { links, controller }: Core): Promise<void> {
   // In a new cluster, the brokers for the other replicas of the topics may not have registered yet.
   const hasAllTopics = topics.every(({ name }) => controller.image.topics.has(name));
-  const brokersNeeded = hasAllTopics ? 0 : Math.min(settings.defaultReplicationFactor, seat?.founders.length ?? 1);
+  const brokersNeeded = hasAllTopics ? 0 : Math.min(settings.defaultReplicationFactor, self?.founders.length ?? 1);
   if (links !== null && controller.image.brokers.size < brokersNeeded) {
     await attempt.unlessInterrupted(links.wait.forBrokers(brokersNeeded));
   }

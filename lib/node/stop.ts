@@ -55,15 +55,15 @@ const RELEASE_MS = 100;
  */
 const CATCH_UP_MS = 60;
 /** Fraction of the shutdown timeout for which HTTP requests in progress may delay the other steps. */
-const HTTP_SHARE = 0.25;
+const HTTP_FRACTION = 0.25;
 /** Fraction of the remaining time in which followers may copy the records that were acknowledged with `acks=1`. */
-const COPY_SHARE = 0.6;
+const COPY_FRACTION = 0.6;
 /** Maximum time that the HTTP port stays open for clients that are still sending requests. */
 const HTTP_LINGER_MS = 500;
 /** Fraction of the remaining time that may be spent draining connections. The rest is reserved for the final disk writes. */
-const DRAIN_SHARE = 0.5;
+const DRAIN_FRACTION = 0.5;
 /** Fraction of the remaining time in which the only broker may copy its latest changes to the bucket. */
-const BUCKET_SHARE = 0.5;
+const BUCKET_FRACTION = 0.5;
 
 const log = logOf("node");
 
@@ -82,7 +82,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   const steps = [
     () => drain(parts, deadline),
     () => parts.shares.close(),
-    () => parts.bucket?.stop(narrow(deadline, "stop.bucket", clock.mono(), (deadline.at - clock.mono()) * BUCKET_SHARE)),
+    () => parts.bucket?.stop(narrow(deadline, "stop.bucket", clock.mono(), (deadline.at - clock.mono()) * BUCKET_FRACTION)),
     () => admin?.close(),
     () => parts.registry?.close(),
     () => parts.tls.close(),
@@ -113,12 +113,14 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   // request, its outcome would be unknown.
   const drainHttp = (until: Deadline) => Promise.all([admin?.drain(until), registry?.drain(until)]);
   parts.shares.release();
-  await drainHttp(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_SHARE));
+  await drainHttp(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_FRACTION));
   links?.raft.reportProgress();
-  if (links !== null) await drainPartitions(links, narrow(deadline, "stop.copy", clock.mono(), (deadline.at - clock.mono()) * COPY_SHARE));
+  if (links !== null) {
+    await drainPartitions(links, narrow(deadline, "stop.copy", clock.mono(), (deadline.at - clock.mono()) * COPY_FRACTION));
+  }
   // Without a majority, no other node can take over.
   if (links?.raft.hasMajority() === true && !parts.bucket?.copiesAtStop) await handOver(parts, deadline);
-  const draining = narrow(deadline, "stop.drain", clock.mono(), (deadline.at - clock.mono()) * DRAIN_SHARE);
+  const draining = narrow(deadline, "stop.drain", clock.mono(), (deadline.at - clock.mono()) * DRAIN_FRACTION);
   const drained = server.stop(draining);
   // Answers fetches that wait for new records, and group members that wait for a rebalance. All other requests complete on their own.
   services.delayedFetches.release();

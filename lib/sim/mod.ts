@@ -15,18 +15,18 @@
  * 7. The runner (`runner.ts`) repeats this for many seeds. The shrinker (`shrink.ts`) reduces a failing plan to its essential parts, which
  *    are saved as a *script* (`script.ts`).
  *
- * There are eight kinds of simulation (*tiers*). Each runs another part of Barnabas:
+ * There are eight kinds of simulation (*suites*). Each runs another part of Barnabas:
  *
  * | folder     | contents |
  * |------------|----------|
- * | `raft`     | tier: the Raft code with three or five nodes, on simulated disks |
- * | `peers`    | tier: the same with the real connections between nodes, on simulated TCP |
- * | `metadata` | tier: the cluster metadata on top of Raft |
- * | `storage`  | tier: partition logs and write-ahead log of one node, compared with the expected content |
- * | `broker`   | tier: a complete node with clients on other machines |
- * | `cluster`  | tiers `cluster` (complete nodes with the same clients), `failover` (one node fails), `unclean` (elections lose records) and `access` (users and ACLs) |
- * | `bucket`   | tier: a cluster that copies itself to a simulated object store, and is restored from it |
- * | `workloads`, `oracles` | clients and invariants of the tiers broker, cluster, failover and unclean |
+ * | `raft`     | suite: the Raft code with three or five nodes, on simulated disks |
+ * | `peers`    | suite: the same with the real connections between nodes, on simulated TCP |
+ * | `metadata` | suite: the cluster metadata on top of Raft |
+ * | `storage`  | suite: partition logs and write-ahead log of one node, compared with the expected content |
+ * | `broker`   | suite: a complete node with clients on other machines |
+ * | `cluster`  | suites `cluster` (complete nodes with the same clients), `failover` (one node fails), `unclean` (elections lose records) and `access` (users and ACLs) |
+ * | `bucket`   | suite: a cluster that copies itself to a simulated object store, and is restored from it |
+ * | `workloads`, `oracles` | clients and invariants of the suites broker, cluster, failover and unclean |
  * | `disk`, `net` | simulated disk with a page cache, simulated TCP network |
  *
  * docs/internals/simulator.md describes the command line and how to add faults, workloads and oracles.
@@ -43,7 +43,7 @@ export * from "./history.ts";
 export { Network } from "./net/network.ts";
 export { NETWORK_DEFAULTS, type NetworkOptions } from "./net/options.ts";
 export type * from "./workloads/types.ts";
-export { TIERS } from "./tiers.ts";
+export { SUITES } from "./suites.ts";
 export { type Failure, needsTwoRuns, NO_MONITOR, type RunMonitor, runPlan, runSeeds, type SeedsOptions, Tally } from "./runner.ts";
 export { formatScript, parseScript, type Script, ScriptRefused } from "./script.ts";
 export { shrink, type Shrunk, violationKey } from "./shrink.ts";

@@ -3,7 +3,7 @@
  * script and run again. The seed also determines all random decisions during the run, such as delays and packet sizes.
  */
 
-export type TierName =
+export type SuiteName =
   | "raft"
   | "peers"
   | "metadata"
@@ -24,7 +24,7 @@ export type TierName =
   | "tiering";
 
 export interface Plan {
-  readonly tier: TierName;
+  readonly suite: SuiteName;
   readonly seed: number;
   /** Faults happen until this virtual time in milliseconds. Then all of them end, and the system must recover. */
   readonly horizonMs: number;
@@ -176,8 +176,8 @@ export interface RunResult {
 }
 
 /** A kind of simulation. It runs a complete broker, a cluster or a part of the broker. */
-export interface Tier {
-  readonly name: TierName;
+export interface Suite {
+  readonly name: SuiteName;
   /**
    * Generates the plan for a seed. Each plan enables only a random subset of the fault kinds, which finds more bugs than always enabling
    * all of them (swarm testing).

@@ -3,7 +3,7 @@
  * promise rejection goes unhandled.
  */
 import type { Clock } from "../io/mod.ts";
-import type { Plan, RunResult, Tier, TierName } from "./plan.ts";
+import type { Plan, RunResult, Suite, SuiteName } from "./plan.ts";
 import { stackOf } from "./world.ts";
 
 /** Reports unhandled promise rejections during a run. The runtime detects them between two turns of the event loop. */
@@ -13,7 +13,7 @@ export interface RunMonitor {
   /** Returns the rejections that were reported since the last call. */
   takeRejections(): readonly unknown[];
   /** Called before each run, so that the monitor can detect a run that never ends. */
-  runStarted?(tier: TierName, plan: Plan): void;
+  runStarted?(suite: SuiteName, plan: Plan): void;
   runEnded?(): void;
 }
 
@@ -28,26 +28,31 @@ export interface RunOnceOptions {
 }
 
 /** Runs one plan. Reports every failure as a violation and never throws. */
-export async function runPlan(tier: Tier, plan: Plan, monitor: RunMonitor = NO_MONITOR, options: RunOnceOptions = {}): Promise<RunResult> {
-  const first = await runMonitored(tier, plan, monitor, options.trace === true);
+export async function runPlan(
+  suite: Suite,
+  plan: Plan,
+  monitor: RunMonitor = NO_MONITOR,
+  options: RunOnceOptions = {},
+): Promise<RunResult> {
+  const first = await runMonitored(suite, plan, monitor, options.trace === true);
   if (options.twice !== true || first.violation !== null) return first;
-  const second = await runMonitored(tier, plan, monitor, false);
+  const second = await runMonitored(suite, plan, monitor, false);
   const difference = differenceOf(first, second);
   return difference === null ? first : { ...first, violation: `${DIFFERS}: ${difference}` };
 }
 
-async function runMonitored(tier: Tier, plan: Plan, monitor: RunMonitor, trace: boolean): Promise<RunResult> {
-  monitor.runStarted?.(tier.name, plan);
-  const result = runCaught(tier, plan, trace);
+async function runMonitored(suite: Suite, plan: Plan, monitor: RunMonitor, trace: boolean): Promise<RunResult> {
+  monitor.runStarted?.(suite.name, plan);
+  const result = runCaught(suite, plan, trace);
   monitor.runEnded?.();
   await monitor.turnEventLoop();
   const [error] = monitor.takeRejections();
   return error === undefined || result.violation !== null ? result : { ...result, violation: `${UNHANDLED}: ${stackOf(error)}` };
 }
 
-function runCaught(tier: Tier, plan: Plan, trace: boolean): RunResult {
+function runCaught(suite: Suite, plan: Plan, trace: boolean): RunResult {
   try {
-    return tier.run(plan, trace);
+    return suite.run(plan, trace);
   } catch (error) {
     const violation = `The simulator failed: ${stackOf(error)}`;
     return { violation, hash: "", events: 0, virtualMs: 0, coverage: new Map(), counts: {}, lines: [] };
@@ -119,14 +124,14 @@ export interface SeedsOptions {
 }
 
 /** Runs the plans of `count` consecutive seeds, starting with the seed `first`. */
-export async function runSeeds(tier: Tier, options: SeedsOptions): Promise<Tally> {
+export async function runSeeds(suite: Suite, options: SeedsOptions): Promise<Tally> {
   const { first, count, forMs = Infinity, clock, twiceEvery, monitor = NO_MONITOR } = options;
   const tally = new Tally();
   const until = clock.mono() + forMs;
   for (let at = 0; at < count && clock.mono() < until && !(options.isStopped?.() ?? false); at++) {
-    const plan = tier.plan(first + at);
+    const plan = suite.plan(first + at);
     const twice = twiceEvery > 0 && at % twiceEvery === 0;
-    tally.add(plan, await runPlan(tier, plan, monitor, { twice }), twice);
+    tally.add(plan, await runPlan(suite, plan, monitor, { twice }), twice);
     options.onSeedDone?.(tally);
     if (tally.failed > 0 && options.stopAtFirst === true) break;
   }

@@ -2,7 +2,7 @@
  * A script is a saved plan that reproduces a violation: a JSON file with one fault on each line. People may edit scripts by hand, so
  * `parseScript` checks every field.
  */
-import type { Fault, Plan, TierName, WorkloadPlan } from "./plan.ts";
+import type { Fault, Plan, SuiteName, WorkloadPlan } from "./plan.ts";
 
 export interface Script {
   /** One-line description of the invariant violation that the script reproduces. */
@@ -16,12 +16,12 @@ export class ScriptRefused extends Error {
 }
 
 export function formatScript({ why, plan }: Script): string {
-  const { tier, seed, horizonMs, nodes, knobs } = plan;
+  const { suite, seed, horizonMs, nodes, knobs } = plan;
   const list = (items: readonly object[]): string =>
     items.length === 0 ? "[]" : `[\n${items.map((item) => `    ${line(item)}`).join(",\n")}\n  ]`;
   const fields = [
     `"why": ${JSON.stringify(why.split("\n")[0])}`,
-    `"tier": "${tier}"`,
+    `"suite": "${suite}"`,
     `"seed": ${seed}`,
     `"horizonMs": ${horizonMs}`,
     `"nodes": ${nodes}`,
@@ -55,16 +55,16 @@ export function parseScript(text: string): Script {
   } catch (error) {
     throw new ScriptRefused(`Cannot read the script: it is not valid JSON: ${(error as Error).message}`);
   }
-  const file = record("", value, ["why", "tier", "seed", "horizonMs", "nodes", "knobs", "workloads", "faults"]);
+  const file = record("", value, ["why", "suite", "seed", "horizonMs", "nodes", "knobs", "workloads", "faults"]);
   const why = string("why", file["why"]);
   if (why.trim() === "") refuse("why", "must describe the violation");
-  const tier = string("tier", file["tier"]);
-  if (!TIER_NAMES.includes(tier as TierName)) refuse("tier", `must be one of ${TIER_NAMES.join(", ")}`);
+  const suite = string("suite", file["suite"]);
+  if (!SUITE_NAMES.includes(suite as SuiteName)) refuse("suite", `must be one of ${SUITE_NAMES.join(", ")}`);
   const nodes = whole("nodes", file["nodes"], 1);
   return {
     why,
     plan: {
-      tier: tier as TierName,
+      suite: suite as SuiteName,
       seed: whole("seed", file["seed"], 0),
       horizonMs: number("horizonMs", file["horizonMs"], 0),
       nodes,
@@ -75,7 +75,7 @@ export function parseScript(text: string): Script {
   };
 }
 
-const TIER_NAMES: readonly TierName[] = [
+const SUITE_NAMES: readonly SuiteName[] = [
   "raft",
   "peers",
   "metadata",

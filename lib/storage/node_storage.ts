@@ -18,7 +18,7 @@ import { Maintenance } from "./cleanup/maintenance.ts";
 import { expiringOffsetCount } from "./cleanup/retention.ts";
 import type { Manifest } from "./checkpoint/manifest.ts";
 import { StoredRaft } from "./raft/raft_store.ts";
-import { Patience } from "./patience.ts";
+import { DeadlineExtension } from "./deadline_extension.ts";
 import { PendingDeletions } from "./cleanup/pending_deletions.ts";
 import { recover } from "./checkpoint/recovery.ts";
 import { salvage } from "./checkpoint/salvage.ts";
@@ -63,7 +63,7 @@ export class NodeStorage implements Storage {
   readonly #checkpoint: Checkpoint;
   readonly #space: DiskSpaceMonitor;
   /** Null on a single node, which always stops after a deadline. */
-  readonly #patience: Patience | null;
+  readonly #extension: DeadlineExtension | null;
   readonly #maintenance: Maintenance;
   readonly #repairs: Repairs;
   readonly #scrubber: Scrubber;
@@ -85,8 +85,8 @@ export class NodeStorage implements Storage {
       this.probe(() => {});
       return true;
     };
-    this.#patience = settings.isInCluster ? new Patience(plainIo, { probe, probeMs: 3 * settings.syncStalledMs }) : null;
-    const io = this.#io = this.#patience?.io ?? plainIo;
+    this.#extension = settings.isInCluster ? new DeadlineExtension(plainIo, { probe, probeMs: 3 * settings.syncStalledMs }) : null;
+    const io = this.#io = this.#extension?.io ?? plainIo;
     this.#settings = settings;
     this.#directory = directory;
     this.#claim = claim;
@@ -215,8 +215,8 @@ export class NodeStorage implements Storage {
     this.#wal!.record(() => {}, (error) => error === null && done());
   }
 
-  setPatient(isPatient: boolean): void {
-    this.#patience?.set(isPatient);
+  extendDeadlines(isExtended: boolean): void {
+    this.#extension?.set(isExtended);
   }
 
   logs(): Iterable<StoredLog> {

@@ -51,7 +51,7 @@ export interface StorageSettings {
   readonly durableWriteBytesMax: number;
   readonly syncStalledMs: number;
   readonly syncFatalMs: number;
-  /** Whether other nodes exist. Only then may a node wait for its disk beyond the deadlines (`patience.ts`). */
+  /** Whether other nodes exist. Only then may a node wait for its disk beyond the deadlines (`deadline_extension.ts`). */
   readonly isInCluster: boolean;
 
   /** Appends up to this size are copied. Larger ones stay in their network buffer until their segment is written. */

@@ -425,7 +425,7 @@ export interface Storage {
   /** Tests the disk with an empty commit, and calls `done` after it. Never calls `done` if the storage has failed or is closed. */
   probe(done: () => void): void;
   /** Sets whether disk operations may exceed their deadlines, instead of stopping the node. Has no effect on a single node. */
-  setPatient(isPatient: boolean): void;
+  extendDeadlines(isExtended: boolean): void;
   /** Returns the path of the data directory with the total and free bytes of its disk, for DescribeLogDirs. */
   usage(deadline: Deadline): Promise<{ readonly path: string; readonly totalBytes: number; readonly usableBytes: number }>;
   /** Returns the number of offsets that retention would delete at a future time, for each topic that has some. */

@@ -55,7 +55,7 @@ export class Planted implements Part {
     this.#ran.set(bug, (this.#ran.get(bug) ?? 0) + ran);
     if (seeds !== null) taken.push(seeds);
     else if (ran >= (bug.seedsMax ?? SEEDS_MAX)) {
-      this.found.push(`Planted bug missed by ${ran} seeds from ${first}: ${bug.tier}: ${bug.name}`);
+      this.found.push(`Planted bug missed by ${ran} seeds from ${first}: ${bug.suite}: ${bug.name}`);
     }
   }
 
@@ -63,7 +63,7 @@ export class Planted implements Part {
     return this.#bugs.map((bug) => {
       const taken = this.#taken.get(bug) ?? [];
       const mean = taken.reduce((sum, seeds) => sum + seeds, 0) / taken.length;
-      return `${bug.tier.padEnd(8)} ${bug.name.padEnd(66)} ${
+      return `${bug.suite.padEnd(8)} ${bug.name.padEnd(66)} ${
         taken.length > 0
           ? `${mean.toFixed(1)} seeds, ${taken.length} times`
           : this.#taken.has(bug)

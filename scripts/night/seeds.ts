@@ -1,5 +1,5 @@
-/** Runs fresh seeds of one tier. Sums up their work and their coverage, and keeps the scripts of failed seeds. */
-import type { TierName } from "../../lib/sim/mod.ts";
+/** Runs fresh seeds of one suite. Sums up their work and their coverage, and keeps the scripts of failed seeds. */
+import type { SuiteName } from "../../lib/sim/mod.ts";
 import type { Children } from "./children.ts";
 import { count, type Part, timeText } from "./part.ts";
 
@@ -7,7 +7,7 @@ import { count, type Part, timeText } from "./part.ts";
 const SEEDS_APART = 1_000_000;
 
 /** As `barnabas sim --json` prints it. */
-interface TierReport {
+interface SuiteReport {
   readonly seeds: number;
   readonly twice: number;
   readonly failed: number;
@@ -24,7 +24,7 @@ interface TierReport {
 }
 
 export class Seeds implements Part {
-  readonly name: TierName;
+  readonly name: SuiteName;
   readonly share: number;
   readonly found: string[] = [];
   readonly #children: Children;
@@ -38,8 +38,8 @@ export class Seeds implements Part {
   virtualMs = 0;
   ms = 0;
 
-  /** @param coverage counts of all tiers together; this class adds to them. @param first the first seed. @param directory where scripts go. */
-  constructor(name: TierName, share: number, children: Children, first: number, directory: string, coverage: Map<string, number>) {
+  /** @param coverage counts of all suites together; this class adds to them. @param first the first seed. @param directory where scripts go. */
+  constructor(name: SuiteName, share: number, children: Children, first: number, directory: string, coverage: Map<string, number>) {
     this.name = name;
     this.share = share;
     this.#children = children;
@@ -53,11 +53,11 @@ export class Seeds implements Part {
     this.#next += SEEDS_APART;
     return async () => {
       const range = ["--seeds", `${first}-${first + SEEDS_APART - 1}`, "--for", `${Math.ceil(forMs)}ms`];
-      const args = ["sim", "--tier", this.name, ...range, "--shrink", "--out", this.#directory, "--json", "--quiet"];
+      const args = ["sim", "--suite", this.name, ...range, "--shrink", "--out", this.#directory, "--json", "--quiet"];
       const { out, error, code } = await this.#children.run([process.execPath, "main.ts", ...args]);
-      let report: TierReport;
+      let report: SuiteReport;
       try {
-        report = (JSON.parse(out) as { readonly tiers: readonly [TierReport] }).tiers[0];
+        report = (JSON.parse(out) as { readonly suites: readonly [SuiteReport] }).suites[0];
       } catch {
         // Told to end before it listened.
         if (this.#children.stopped && !/does not end/.test(error)) return;
@@ -68,7 +68,7 @@ export class Seeds implements Part {
     };
   }
 
-  #add({ seeds, twice, failed, virtualMs, ms, counts, coverage, failures }: TierReport): void {
+  #add({ seeds, twice, failed, virtualMs, ms, counts, coverage, failures }: SuiteReport): void {
     this.seeds += seeds;
     this.twice += twice;
     this.failed += failed;

@@ -1,17 +1,17 @@
 import { expect, test } from "bun:test";
 import type { Plan } from "../../lib/sim/mod.ts";
-import { TIERS } from "../../lib/sim/tiers.ts";
+import { SUITES } from "../../lib/sim/suites.ts";
 import { seedCount } from "../support/seeds.ts";
 
 const SEEDS = seedCount(20);
 
-const tier = await TIERS.broker!();
+const suite = await SUITES.broker!();
 
 test(`all oracles accept ${SEEDS} seeds with faults`, () => {
   let acknowledged = 0;
   let starts = 0;
   for (let seed = 100; seed < 100 + SEEDS; seed++) {
-    const { violation, counts } = tier.run(tier.plan(seed));
+    const { violation, counts } = suite.run(suite.plan(seed));
     expect({ seed, violation }).toEqual({ seed, violation: null });
     acknowledged += counts["acknowledged"] ?? 0;
     starts += counts["starts"] ?? 0;
@@ -23,16 +23,16 @@ test(`all oracles accept ${SEEDS} seeds with faults`, () => {
 
 test("the same plan always gives the same run, also after saving and loading it", () => {
   for (let seed = 1; seed <= seedCount(4); seed++) {
-    const plan = tier.plan(seed);
-    const first = tier.run(plan);
-    const second = tier.run(JSON.parse(JSON.stringify(plan)) as Plan, true);
+    const plan = suite.plan(seed);
+    const first = suite.run(plan);
+    const second = suite.run(JSON.parse(JSON.stringify(plan)) as Plan, true);
     expect([second.hash, second.events]).toEqual([first.hash, first.events]);
-    expect(tier.plan(seed)).toEqual(plan);
+    expect(suite.plan(seed)).toEqual(plan);
   }
 });
 
 test("requests whose memory is held by the logs do not block the broker from reading new ones", () => {
-  const basePlan = tier.plan(3);
+  const basePlan = suite.plan(3);
   const clients = {
     requestTimeoutMs: 3_000,
     connectTimeoutMs: 3_000,
@@ -55,6 +55,6 @@ test("requests whose memory is held by the logs do not block the broker from rea
     }],
     faults: [],
   };
-  const { violation, counts } = tier.run(plan);
+  const { violation, counts } = suite.run(plan);
   expect([violation, counts["acknowledged"]]).toEqual([null, 120]);
 });

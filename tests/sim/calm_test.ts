@@ -10,7 +10,7 @@ import { World } from "../../lib/sim/world.ts";
 function start(count: number, own: Plan["knobs"] = {}) {
   // Lost packets can silence a node for more than a second, whatever its disk does.
   const knobs = { ...ALWAYS, "net.lossShare": 0, ...own };
-  const plan: Plan = { tier: "cluster", seed: 1, horizonMs: Infinity, nodes: count, knobs, workloads: [], faults: [] };
+  const plan: Plan = { suite: "cluster", seed: 1, horizonMs: Infinity, nodes: count, knobs, workloads: [], faults: [] };
   const world = new World(plan.seed);
   /** The brokers that each Raft entry has fenced. */
   const fencings = new Map<number, readonly number[]>();

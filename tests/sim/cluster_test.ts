@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
 import { BALANCED, isBalanced } from "../../lib/sim/cluster/load_balancer.ts";
-import { TIERS } from "../../lib/sim/tiers.ts";
+import { SUITES } from "../../lib/sim/suites.ts";
 import { seedCount } from "../support/seeds.ts";
 
 const SEEDS = seedCount(8, 4);
 
-const tier = await TIERS.cluster!();
+const suite = await SUITES.cluster!();
 
 test(`clusters violate no invariant over ${SEEDS} seeds`, () => {
   let acknowledged = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const { violation, counts } = tier.run(tier.plan(seed));
+    const { violation, counts } = suite.run(suite.plan(seed));
     expect({ seed, violation }).toEqual({ seed, violation: null });
     acknowledged += counts["acknowledged"] ?? 0;
   }
@@ -18,33 +18,33 @@ test(`clusters violate no invariant over ${SEEDS} seeds`, () => {
 }, 60_000);
 
 test("runs of a cluster are the same for the same plan", () => {
-  const plan = tier.plan(5);
-  expect(tier.run(plan).hash).toBe(tier.run(plan).hash);
+  const plan = suite.plan(5);
+  expect(suite.run(plan).hash).toBe(suite.run(plan).hash);
 });
 
 test("nodes forward requests in runs with a load balancer, and only there", () => {
-  const plan = { ...tier.plan(9), faults: [] };
+  const plan = { ...suite.plan(9), faults: [] };
   expect(isBalanced(plan.knobs)).toBe(true);
-  expect(tier.run(plan).coverage.has("forwarding.first_batch_sent")).toBe(true);
-  expect(tier.run({ ...plan, knobs: { ...plan.knobs, [BALANCED]: 0 } }).coverage.has("forwarding.first_batch_sent")).toBe(false);
+  expect(suite.run(plan).coverage.has("forwarding.first_batch_sent")).toBe(true);
+  expect(suite.run({ ...plan, knobs: { ...plan.knobs, [BALANCED]: 0 } }).coverage.has("forwarding.first_batch_sent")).toBe(false);
 }, 60_000);
 
 test("a node that was away installs a Raft snapshot in a run with frequent snapshots", () => {
-  const { violation, coverage } = tier.run(tier.plan(24));
+  const { violation, coverage } = suite.run(suite.plan(24));
   expect(violation).toBeNull();
   expect(coverage.has("raft.snapshot_installed")).toBe(true);
 }, 60_000);
 
-test("the tier access allows and denies logins and records, violates no invariant, and is the same for the same plan", async () => {
-  const access = await TIERS.access!();
+test("the suite access allows and denies logins and records, violates no invariant, and is the same for the same plan", async () => {
+  const access = await SUITES.access!();
   const { violation, counts, hash } = access.run(access.plan(1));
   expect([violation, access.run(access.plan(1)).hash]).toEqual([null, hash]);
   const decisions = ["login.allowed", "login.denied", "write.allowed", "write.denied"];
   expect(decisions.filter((name) => !(name in counts))).toEqual([]);
 }, 60_000);
 
-test("in runs of the tier upgrade, the version level rises and consumers read from followers", async () => {
-  const upgrade = await TIERS.upgrade!();
+test("in runs of the suite upgrade, the version level rises and consumers read from followers", async () => {
+  const upgrade = await SUITES.upgrade!();
   const missing = new Set(["sim.version_level_rose_from_1", "sim.version_level_rose_from_2", "fetch.follower_read"]);
   for (let seed = 1; seed <= 100 && missing.size > 0; seed++) {
     const plan = upgrade.plan(seed);
@@ -56,22 +56,22 @@ test("in runs of the tier upgrade, the version level rises and consumers read fr
   expect([...missing]).toEqual([]);
 }, 120_000);
 
-test("one node grows into several in the tier elastic, which violates no invariant", async () => {
-  const elastic = await TIERS.elastic!();
+test("one node grows into several in the suite elastic, which violates no invariant", async () => {
+  const elastic = await SUITES.elastic!();
   for (const seed of [8, 11]) {
     const { violation, coverage } = elastic.run(elastic.plan(seed));
     expect([seed, violation, coverage.has("raft.voter_added")]).toEqual([seed, null, true]);
   }
 }, 60_000);
 
-test("nodes are removed in the tier elastic, which violates no invariant", async () => {
-  const elastic = await TIERS.elastic!();
+test("nodes are removed in the suite elastic, which violates no invariant", async () => {
+  const elastic = await SUITES.elastic!();
   const { violation, coverage } = elastic.run(elastic.plan(5));
   expect([violation, coverage.has("sim.node_removed")]).toEqual([null, true]);
 }, 60_000);
 
-test("the tier registry compacts the schemas and violates no invariant", async () => {
-  const registry = await TIERS.registry!();
+test("the suite registry compacts the schemas and violates no invariant", async () => {
+  const registry = await SUITES.registry!();
   for (const seed of [1, 2, 3]) {
     const { violation, counts, coverage } = registry.run(registry.plan(seed));
     expect([seed, violation, coverage.has("storage.compaction")]).toEqual([seed, null, true]);
@@ -80,8 +80,8 @@ test("the tier registry compacts the schemas and violates no invariant", async (
   }
 }, 60_000);
 
-test("the tier queues accepts, releases and buries records, and violates no invariant", async () => {
-  const queues = await TIERS.queues!();
+test("the suite queues accepts, releases and buries records, and violates no invariant", async () => {
+  const queues = await SUITES.queues!();
   const results = Array.from({ length: seedCount(6, 3) }, (_, at) => queues.run(queues.plan(at + 1)));
   expect(results.map(({ violation }) => violation)).toEqual(results.map(() => null));
   for (const name of ["accept.ok", "release.ok", "deadLetters"]) {
@@ -89,8 +89,8 @@ test("the tier queues accepts, releases and buries records, and violates no inva
   }
 }, 60_000);
 
-test("the tier transfer compares copies after refusals and old disks, and violates no invariant", async () => {
-  const transfer = await TIERS.transfer!();
+test("the suite transfer compares copies after refusals and old disks, and violates no invariant", async () => {
+  const transfer = await SUITES.transfer!();
   const results = Array.from({ length: seedCount(10, 4) }, (_, at) => transfer.run(transfer.plan(at + 1)));
   expect(results.map(({ violation }) => violation)).toEqual(results.map(() => null));
   for (const name of ["compared", "refused", "backups", "rewinds"]) {
@@ -98,23 +98,23 @@ test("the tier transfer compares copies after refusals and old disks, and violat
   }
 }, 60_000);
 
-test("the tier unclean has unclean elections and violates no invariant", async () => {
-  const unclean = await TIERS.unclean!();
+test("the suite unclean has unclean elections and violates no invariant", async () => {
+  const unclean = await SUITES.unclean!();
   const { violation, counts } = unclean.run(unclean.plan(4));
   expect(violation).toBeNull();
   expect(counts["electUnclean.ok"]).toBeGreaterThan(0);
 }, 60_000);
 
-test("nodes serve fetches from their followers in a run of the tier unclean with a load balancer", async () => {
-  const unclean = await TIERS.unclean!();
+test("nodes serve fetches from their followers in a run of the suite unclean with a load balancer", async () => {
+  const unclean = await SUITES.unclean!();
   const { violation, counts, coverage } = unclean.run(unclean.plan(22));
   expect(violation).toBeNull();
   expect(counts["fetched"]).toBeGreaterThan(0);
   expect(coverage.has("forwarding.follower_read")).toBe(true);
 }, 60_000);
 
-test("nodes read ahead in some runs of the tier unclean with a load balancer", async () => {
-  const unclean = await TIERS.unclean!();
+test("nodes read ahead in some runs of the suite unclean with a load balancer", async () => {
+  const unclean = await SUITES.unclean!();
   // Only some runs have a consumer with a backlog, and any change of the source can change which ones.
   const plans = Array.from({ length: 150 }, (_, at) => unclean.plan(at + 1)).filter(({ knobs }) => isBalanced(knobs));
   const readsAhead = plans.some((plan) => {
@@ -125,8 +125,8 @@ test("nodes read ahead in some runs of the tier unclean with a load balancer", a
   expect(readsAhead).toBe(true);
 }, 120_000);
 
-test("planned changes of leaders lose no records of acks=1 in the tier handover", async () => {
-  const handover = await TIERS.handover!();
+test("planned changes of leaders lose no records of acks=1 in the suite handover", async () => {
+  const handover = await SUITES.handover!();
   for (const seed of [1, 2]) {
     const { violation, counts } = handover.run(handover.plan(seed));
     expect([seed, violation]).toEqual([seed, null]);
@@ -134,8 +134,8 @@ test("planned changes of leaders lose no records of acks=1 in the tier handover"
   }
 }, 60_000);
 
-test("the tier bucket restores a quiet and a busy cluster, and violates no invariant", async () => {
-  const bucket = await TIERS.bucket!();
+test("the suite bucket restores a quiet and a busy cluster, and violates no invariant", async () => {
+  const bucket = await SUITES.bucket!();
   const results = [2, 3].map((seed) => bucket.run(bucket.plan(seed)));
   expect(results.map(({ violation }) => violation)).toEqual([null, null]);
   for (const name of ["restoredQuietly", "restoredSuddenly"]) {
@@ -143,10 +143,10 @@ test("the tier bucket restores a quiet and a busy cluster, and violates no invar
   }
 }, 60_000);
 
-test("the tier tiering evicts, merges and reads old records, rescues a cluster, and violates no invariant", async () => {
-  const tiering = await TIERS.tiering!();
+test("the suite tiering evicts, merges and reads old records, rescues a cluster, and violates no invariant", async () => {
+  const tiering = await SUITES.tiering!();
   const results = [8, 14].map((seed) => tiering.run(tiering.plan(seed)));
   expect(results.map(({ violation }) => violation)).toEqual([null, null]);
   const reached = results.flatMap(({ counts, coverage }) => [...Object.keys(counts), ...coverage.keys()]);
-  expect(reached).toEqual(expect.arrayContaining(["storage.eviction", "bucket.tier.rewrite", "history.searches", "rescued"]));
+  expect(reached).toEqual(expect.arrayContaining(["storage.eviction", "bucket.suite.rewrite", "history.searches", "rescued"]));
 }, 60_000);

@@ -1,13 +1,13 @@
 /**
- * All seeds that have ever failed, by tier. `.ci/run` runs them again. A seed gives the same run only with the same version, so each fixed bug also has a
+ * All seeds that have ever failed, by suite. `.ci/run` runs them again. A seed gives the same run only with the same version, so each fixed bug also has a
  * script or a test. These seeds add plans that were difficult before.
  */
 import { BALANCED } from "../../lib/sim/cluster/load_balancer.ts";
-import { SNAPSHOT_ENTRIES } from "../../lib/sim/cluster/tier.ts";
-import type { TierName } from "../../lib/sim/mod.ts";
+import { SNAPSHOT_ENTRIES } from "../../lib/sim/cluster/suite.ts";
+import type { SuiteName } from "../../lib/sim/mod.ts";
 import { httpCluster } from "../../lib/sim/workloads/http_cluster.ts";
 
-export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
+export const FAILED_SEEDS: Readonly<Record<SuiteName, readonly number[]>> = {
   raft: [122, 131, 317, 5117, 100894, 1795289553036, 1795313957265, 1798280108045],
   metadata: [122, 131, 317, 1795289553036, 1798576194243],
   peers: [],
@@ -177,13 +177,13 @@ export const FAILED_SEEDS: Readonly<Record<TierName, readonly number[]>> = {
 };
 
 /** Knobs that the simulator got after these seeds had failed, and that their plans now have. The seeds still run without them. */
-export const LATER_KNOBS: readonly { readonly knob: string; readonly tier: TierName; readonly seeds: readonly number[] }[] = [
-  { knob: BALANCED, tier: "cluster", seeds: [18, 47, 1017, 2094, 2052, 1798273323486, 2923, 2762] },
-  { knob: BALANCED, tier: "failover", seeds: [1798318801380] },
-  { knob: SNAPSHOT_ENTRIES, tier: "cluster", seeds: [18, 45, 1017, 2762] },
+export const LATER_KNOBS: readonly { readonly knob: string; readonly suite: SuiteName; readonly seeds: readonly number[] }[] = [
+  { knob: BALANCED, suite: "cluster", seeds: [18, 47, 1017, 2094, 2052, 1798273323486, 2923, 2762] },
+  { knob: BALANCED, suite: "failover", seeds: [1798318801380] },
+  { knob: SNAPSHOT_ENTRIES, suite: "cluster", seeds: [18, 45, 1017, 2762] },
 ];
 
 /** Workloads that were added to the plans of these seeds after they had failed. The seeds still run without them. */
-export const LATER_WORKLOADS: readonly { readonly kind: string; readonly tier: TierName; readonly seeds: readonly number[] }[] = [
-  { kind: httpCluster.kind, tier: "cluster", seeds: [1798273322990, 200988] },
+export const LATER_WORKLOADS: readonly { readonly kind: string; readonly suite: SuiteName; readonly seeds: readonly number[] }[] = [
+  { kind: httpCluster.kind, suite: "cluster", seeds: [1798273322990, 200988] },
 ];

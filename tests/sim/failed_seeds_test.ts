@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { formatScript, parseScript, type Plan, runPlan, type TierName, TIERS } from "../../lib/sim/mod.ts";
+import { formatScript, parseScript, type Plan, runPlan, type SuiteName, SUITES } from "../../lib/sim/mod.ts";
 import { sweepOf } from "../support/seeds.ts";
 import { FAILED_SEEDS, LATER_KNOBS, LATER_WORKLOADS } from "./failed_seeds.ts";
 
@@ -12,16 +12,16 @@ for await (const path of new Bun.Glob("*/*.json").scan({ cwd: join(import.meta.d
   scripts.add(textOf(parseScript(await Bun.file(path).text()).plan));
 }
 
-for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly number[]][]) {
-  const tier = await TIERS[name]!();
-  for (const seed of sweepOf(seeds).filter((seed) => !scripts.has(textOf(tier.plan(seed))))) {
+for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [SuiteName, readonly number[]][]) {
+  const suite = await SUITES[name]!();
+  for (const seed of sweepOf(seeds).filter((seed) => !scripts.has(textOf(suite.plan(seed))))) {
     test(`${name} has no violation with seed ${seed}, which failed before`, async () => {
-      const plan = tier.plan(seed);
+      const plan = suite.plan(seed);
       const knobs = { ...plan.knobs };
-      for (const later of LATER_KNOBS) if (later.tier === name && later.seeds.includes(seed)) delete knobs[later.knob];
-      const added = LATER_WORKLOADS.filter((later) => later.tier === name && later.seeds.includes(seed));
+      for (const later of LATER_KNOBS) if (later.suite === name && later.seeds.includes(seed)) delete knobs[later.knob];
+      const added = LATER_WORKLOADS.filter((later) => later.suite === name && later.seeds.includes(seed));
       const workloads = plan.workloads.filter(({ kind }) => !added.some((later) => later.kind === kind));
-      expect((await runPlan(tier, { ...plan, knobs, workloads })).violation).toBeNull();
+      expect((await runPlan(suite, { ...plan, knobs, workloads })).violation).toBeNull();
     }, 60_000);
   }
 }
@@ -29,10 +29,10 @@ for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [TierName, readonly 
 test("failed_seeds.ts has every simulator seed of docs/internals/track-record.md", async () => {
   const page = await Bun.file(join(import.meta.dir, "../../docs/internals/track-record.md")).text();
   const named = [
-    ...page.matchAll(/barnabas sim (?:--tier (\w+) )?--seed (\d+)/g),
+    ...page.matchAll(/barnabas sim (?:--suite (\w+) )?--seed (\d+)/g),
     ...page.matchAll(/\b(raft|peers|metadata|storage|broker), seed (\d+)/g),
   ];
   expect(named.length).toBeGreaterThan(5);
-  const missing = named.filter(([, tier = "broker", seed]) => !FAILED_SEEDS[tier as TierName].includes(Number(seed)));
+  const missing = named.filter(([, suite = "broker", seed]) => !FAILED_SEEDS[suite as SuiteName].includes(Number(seed)));
   expect(missing.map(([text]) => text)).toEqual([]);
 });

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { ALWAYS, AUTOMATIC_IDS, FOUNDERS } from "../../lib/sim/broker/knobs.ts";
 import type { Fault } from "../../lib/sim/plan.ts";
-import { TIERS } from "../../lib/sim/tiers.ts";
+import { SUITES } from "../../lib/sim/suites.ts";
 
 const JOIN_AT_MS = 500;
 
 test("a node that loses power at any moment of its join gets exactly one id", async () => {
-  const tier = await TIERS.elastic!();
+  const suite = await SUITES.elastic!();
   const knobs = { ...ALWAYS, [FOUNDERS]: 1, [AUTOMATIC_IDS]: 1 };
   let repeated = 0;
   for (let afterMs = 1; afterMs <= 25; afterMs += 2) {
@@ -16,7 +16,15 @@ test("a node that loses power at any moment of its join gets exactly one id", as
       node: 2,
       forMs: 50,
     }];
-    const { violation, coverage } = tier.run({ tier: "elastic", seed: afterMs, horizonMs: 1_000, nodes: 2, knobs, workloads: [], faults });
+    const { violation, coverage } = suite.run({
+      suite: "elastic",
+      seed: afterMs,
+      horizonMs: 1_000,
+      nodes: 2,
+      knobs,
+      workloads: [],
+      faults,
+    });
     expect({ afterMs, violation }).toEqual({ afterMs, violation: null });
     repeated += coverage.get("join.repeated") ?? 0;
   }

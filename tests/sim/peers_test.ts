@@ -2,14 +2,14 @@ import { expect, test } from "bun:test";
 import { type Plan, World } from "../../lib/sim/mod.ts";
 import { nodeId } from "../../lib/protocol/mod.ts";
 import { DeliveryCheck } from "../../lib/sim/peers/delivery_check.ts";
-import { peersTier } from "../../lib/sim/peers/tier.ts";
+import { peersSuite } from "../../lib/sim/peers/suite.ts";
 import { heartbeat } from "../support/peers/cluster.ts";
 import { seedCount } from "../support/seeds.ts";
 
 const SEEDS = seedCount(40);
 
 const quiet: Plan = {
-  tier: "peers",
+  suite: "peers",
   seed: 1,
   horizonMs: 5_000,
   nodes: 3,
@@ -21,7 +21,7 @@ const quiet: Plan = {
 test(`Raft over the connections between nodes violates no invariant over ${SEEDS} seeds`, () => {
   const counts = { acknowledged: 0, terms: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const result = peersTier.run(peersTier.plan(seed));
+    const result = peersSuite.run(peersSuite.plan(seed));
     if (result.violation !== null) throw new Error(`Seed ${seed}: ${result.violation}`);
     counts.acknowledged += result.counts["acknowledged"]!;
     counts.terms += result.counts["terms"]!;
@@ -31,13 +31,13 @@ test(`Raft over the connections between nodes violates no invariant over ${SEEDS
   expect(counts.terms).toBeGreaterThan(SEEDS * 3);
 }, 120_000);
 
-test("runs of the peers tier are the same for the same plan", () => {
-  const plan = peersTier.plan(7);
-  expect(peersTier.run(JSON.parse(JSON.stringify(plan)) as Plan).hash).toBe(peersTier.run(plan).hash);
+test("runs of the peers suite are the same for the same plan", () => {
+  const plan = peersSuite.plan(7);
+  expect(peersSuite.run(JSON.parse(JSON.stringify(plan)) as Plan).hash).toBe(peersSuite.run(plan).hash);
 });
 
 test("Raft over the connections between nodes commits all proposals in one term if there are no faults", () => {
-  const { violation, counts } = peersTier.run(quiet);
+  const { violation, counts } = peersSuite.run(quiet);
   expect(violation).toBe(null);
   expect(counts["terms"]).toBeLessThan(4);
   expect(counts["acknowledged"]).toBeGreaterThan(150);

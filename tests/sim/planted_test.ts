@@ -18,23 +18,23 @@ test("every planted bug leaves valid syntax", async () => {
 });
 
 test("wrongText() refuses a bug whose line is missing, occurs twice or is not changed", async () => {
-  const bug: PlantedBug = { name: "x", tier: "raft", file: "lib/sim/tiers.ts", line: "TIERS", wrong: "y" };
+  const bug: PlantedBug = { name: "x", suite: "raft", file: "lib/sim/suites.ts", line: "SUITES", wrong: "y" };
   expect(await wrongText(bug)).toContain("const y:");
-  await expect(wrongText({ ...bug, line: "no such line" })).rejects.toThrow("its line occurs 0 times in lib/sim/tiers.ts");
+  await expect(wrongText({ ...bug, line: "no such line" })).rejects.toThrow("its line occurs 0 times in lib/sim/suites.ts");
   await expect(wrongText({ ...bug, line: "import" })).rejects.toThrow(/its line occurs ([2-9]|\d\d+) times/);
-  await expect(wrongText({ ...bug, wrong: "TIERS" })).rejects.toThrow("it changes nothing");
+  await expect(wrongText({ ...bug, wrong: "SUITES" })).rejects.toThrow("it changes nothing");
 });
 
-/** The first bug of each tier that the simulator finds within few seeds. Runs of the tier `failover` take too long for this test. */
-const quick = ["raft", "peers", "metadata", "storage", "broker", "cluster"].flatMap((tier) =>
-  bugs.find((bug) => bug.tier === tier && (bug.seedsMax ?? SEEDS_MAX) <= 50) ?? []
+/** The first bug of each suite that the simulator finds within few seeds. Runs of the suite `failover` take too long for this test. */
+const quick = ["raft", "peers", "metadata", "storage", "broker", "cluster"].flatMap((suite) =>
+  bugs.find((bug) => bug.suite === suite && (bug.seedsMax ?? SEEDS_MAX) <= 50) ?? []
 );
 
 // A change of the source can change a run, so that a script no longer reaches its bug.
 const scripted = bugs.filter(({ script }) => script !== undefined);
 
 for (const bug of sweepOf([...new Set([...quick, ...scripted])])) {
-  test(`the simulator of the tier ${bug.tier} finds: ${bug.name}`, async () => {
+  test(`the simulator of the suite ${bug.suite} finds: ${bug.name}`, async () => {
     const { script } = bug;
     const caught = await withPlanted(
       bug,
@@ -47,11 +47,11 @@ for (const bug of sweepOf([...new Set([...quick, ...scripted])])) {
 test("docs/internals/planted-bugs.md has one row for each planted bug", async () => {
   const rows = parsePage(await readFile(PAGE, "utf8"));
   expect([...rows.keys()].toSorted()).toEqual(bugs.map(({ name }) => name).toSorted());
-  for (const { name, tier } of bugs) expect(rows.get(name)).toStartWith(`| ${tier} | ${name} | `);
+  for (const { name, suite } of bugs) expect(rows.get(name)).toStartWith(`| ${suite} | ${name} | `);
 });
 
 test("formatPage() updates the rows of measured bugs, keeps the others and removes those of deleted bugs", () => {
-  const [a, b, c] = ["a", "b", "c"].map((name): PlantedBug => ({ name, tier: "raft", file: "", line: "", wrong: "" })) as [
+  const [a, b, c] = ["a", "b", "c"].map((name): PlantedBug => ({ name, suite: "raft", file: "", line: "", wrong: "" })) as [
     PlantedBug,
     PlantedBug,
     PlantedBug,

@@ -3,7 +3,7 @@
  * unhandled rejection.
  */
 import { type RunMonitor, runPlan } from "../../lib/sim/mod.ts";
-import { toyTier } from "../support/sim/toy.ts";
+import { toySuite } from "../support/sim/toy.ts";
 
 const reported: unknown[] = [];
 process.on("unhandledRejection", (error) => void reported.push(error));
@@ -11,5 +11,5 @@ const monitor: RunMonitor = {
   turnEventLoop: () => new Promise((resolve) => void setImmediate(resolve)),
   takeRejections: () => reported.splice(0),
 };
-const bad = toyTier({ rejectsAt: 3 });
-for (const tier of [bad, toyTier()]) console.log((await runPlan(tier, bad.plan(1), monitor)).violation?.split("\n")[0] ?? null);
+const bad = toySuite({ rejectsAt: 3 });
+for (const suite of [bad, toySuite()]) console.log((await runPlan(suite, bad.plan(1), monitor)).violation?.split("\n")[0] ?? null);

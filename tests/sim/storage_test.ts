@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import type { Fault, Plan } from "../../lib/sim/mod.ts";
-import { storageTier } from "../../lib/sim/storage/tier.ts";
+import { storageSuite } from "../../lib/sim/storage/suite.ts";
 import { seedCount } from "../support/seeds.ts";
 
 const SEEDS = seedCount(20);
 
 const topic = { kind: "topic", clients: 2, operations: 10_000, knobs: { partitions: 2, readers: 1, thinkMs: 100, idempotent: 1 } };
 const quiet: Plan = {
-  tier: "storage",
+  suite: "storage",
   seed: 1,
   horizonMs: 5_000,
   nodes: 1,
@@ -27,7 +27,7 @@ test(`storage violates no invariant over ${SEEDS} seeds of 20 virtual seconds`, 
   let acknowledged = 0;
   let starts = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const { violation, counts } = storageTier.run(storageTier.plan(seed));
+    const { violation, counts } = storageSuite.run(storageSuite.plan(seed));
     if (violation !== null) throw new Error(`Seed ${seed}: ${violation}`);
     acknowledged += counts["acknowledged"]!;
     starts += counts["starts"]!;
@@ -38,14 +38,14 @@ test(`storage violates no invariant over ${SEEDS} seeds of 20 virtual seconds`, 
 }, 60_000);
 
 test("storage runs are the same for the same plan, and differ for another seed", () => {
-  const plan = storageTier.plan(7);
-  const run = storageTier.run(plan);
-  expect(storageTier.run(JSON.parse(JSON.stringify(plan)) as Plan, true).hash).toBe(run.hash);
-  expect(storageTier.run({ ...plan, seed: 8 }).hash).not.toBe(run.hash);
+  const plan = storageSuite.plan(7);
+  const run = storageSuite.run(plan);
+  expect(storageSuite.run(JSON.parse(JSON.stringify(plan)) as Plan, true).hash).toBe(run.hash);
+  expect(storageSuite.run({ ...plan, seed: 8 }).hash).not.toBe(run.hash);
 });
 
 test("storage without faults acknowledges every batch", () => {
-  const { violation, counts } = storageTier.run(quiet);
+  const { violation, counts } = storageSuite.run(quiet);
   expect(violation).toBe(null);
   expect(counts["acknowledged"]).toBe(counts["appended"]!);
   expect(counts["acknowledged"]).toBeGreaterThan(60);
@@ -61,7 +61,7 @@ test("storage stores a retried batch once, whether the first attempt survived a 
   // A kill must hit a batch between its write and its answer. This needs several seeds.
   let duplicates = 0;
   for (let seed = 1; seed <= 6; seed++) {
-    const { violation, counts } = storageTier.run({ ...quiet, seed, workloads: [busy], faults });
+    const { violation, counts } = storageSuite.run({ ...quiet, seed, workloads: [busy], faults });
     expect([seed, violation]).toEqual([seed, null]);
     expect(counts["starts"]).toBeGreaterThan(12);
     duplicates += counts["duplicates"]!;
@@ -70,7 +70,7 @@ test("storage stores a retried batch once, whether the first attempt survived a 
 }, 60_000);
 
 test("storage refuses batches while the disk is full, and accepts them again afterwards", () => {
-  const { violation, counts, coverage } = storageTier.run({ ...quiet, faults: [{ kind: "diskFull", node: 1, at: 1_000, forMs: 2_000 }] });
+  const { violation, counts, coverage } = storageSuite.run({ ...quiet, faults: [{ kind: "diskFull", node: 1, at: 1_000, forMs: 2_000 }] });
   expect(violation).toBe(null);
   expect(coverage.get("disk.diskFull")).toBe(1);
   expect(counts["refused"]).toBeGreaterThan(5);
@@ -79,13 +79,13 @@ test("storage refuses batches while the disk is full, and accepts them again aft
 
 test("storage does not retry in a tight loop on a full disk", () => {
   const full = { kind: "diskFull", node: 1, at: 1_000, forMs: 3_000 } as const;
-  const { events } = storageTier.run({ ...quiet, faults: [full] });
-  expect(events).toBeLessThan(1.5 * storageTier.run(quiet).events);
+  const { events } = storageSuite.run({ ...quiet, faults: [full] });
+  expect(events).toBeLessThan(1.5 * storageSuite.run(quiet).events);
 });
 
 test("storage ends the process after a failed sync, and a power loss afterwards loses no acknowledged batch", () => {
   const faults: Fault[] = [{ kind: "syncFails", node: 1, at: 1_000 }, { kind: "powerLoss", node: 1, at: 2_000, forMs: 10 }];
-  const { violation, counts } = storageTier.run({ ...quiet, faults });
+  const { violation, counts } = storageSuite.run({ ...quiet, faults });
   expect(violation).toBe(null);
   // The first start, one after each fault, and two final ones.
   expect(counts["starts"]).toBe(5);
@@ -98,7 +98,7 @@ test("storage after false syncs and a power loss refuses to start or serves only
       { kind: "syncLies", node: 1, at: 1_000, forMs: 2_000 },
       { kind: "powerLoss", node: 1, at: 3_500, forMs: 10 },
     ];
-    const { violation, coverage } = storageTier.run({ ...quiet, seed, faults });
+    const { violation, coverage } = storageSuite.run({ ...quiet, seed, faults });
     if (violation !== null) throw new Error(`Seed ${seed}: ${violation}`);
     refused += coverage.get("sim.storage.refusedAfterLies") ?? 0;
   }
@@ -106,5 +106,5 @@ test("storage after false syncs and a power loss refuses to start or serves only
 });
 
 test("a log that is deleted during its truncation is closed, and not corrupt", () => {
-  expect(storageTier.run(storageTier.plan(52)).violation).toBeNull();
+  expect(storageSuite.run(storageSuite.plan(52)).violation).toBeNull();
 });

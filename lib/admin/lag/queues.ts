@@ -1,7 +1,7 @@
 /** Counts the unfinished records and the dead letters of share groups. Runs on their coordinator. Source: docs/decisions/84_share_groups.md. */
 import { EARLIEST, LATEST, leaderOffsets, NODE_CALLER, type PartitionName, type Services } from "../../broker/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
-import type { Row } from "../../state/mod.ts";
+import type { Result } from "../../state/mod.ts";
 import { type Backlog, DeliveryWindow, type StoredWindow, windowAt } from "../../state/share/mod.ts";
 import type { LagSources } from "./positions.ts";
 
@@ -23,7 +23,7 @@ export interface QueueState {
 const CONCURRENT_GROUPS = 16;
 
 /** Returns null if there is no such share group. The ages are not filled in. */
-export async function queueState(services: Services, groupId: string, deadline: Deadline): Promise<Row<QueueState | null>> {
+export async function queueState(services: Services, groupId: string, deadline: Deadline): Promise<Result<QueueState | null>> {
   const { shares, controller } = services;
   const progress = await shares.progress(groupId, deadline);
   if (!progress.ok) return progress;

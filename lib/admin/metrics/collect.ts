@@ -3,7 +3,7 @@
  * the number of time series.
  */
 import { UNREADY_CODES } from "../../broker/mod.ts";
-import { SHARE_BOUNDS } from "../../io/mod.ts";
+import { FRACTION_BOUNDS } from "../../io/mod.ts";
 import { errorName } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/mod.ts";
 import { METRICS as M } from "../../telemetry/contract.ts";
@@ -33,7 +33,7 @@ export async function collect(context: AdminContext): Promise<Scrape> {
   await Promise.all([groups(scrape, context), queues(scrape, context.history)]);
   for (const { op, exceeded, usedShare, shareSum } of context.services.io.deadlines.stats()) {
     scrape.set(M.deadlineExceeded, exceeded, { op });
-    scrape.histogram(M.deadlineUsed, { bounds: SHARE_BOUNDS, cumulative: usedShare, sum: shareSum }, { op });
+    scrape.histogram(M.deadlineUsed, { bounds: FRACTION_BOUNDS, cumulative: usedShare, sum: shareSum }, { op });
   }
   return scrape;
 }

@@ -4,13 +4,13 @@
  */
 
 /** Requests in progress may use this fraction of the memory before a connection is held to its part of it. */
-const IN_PROGRESS_SHARE = 1 / 6;
+const IN_PROGRESS_FRACTION = 1 / 6;
 /** While more requests than this are in progress, each connection may have only a few. Completing them all would make turns long. */
 const REQUESTS_TOTAL = 2_048;
 /** As many as an idempotent producer sends at once. */
 const REQUESTS_SCARCE = 5;
 /** Connections are closed until this fraction of the memory is in use, so that the next bytes do not close another one. */
-const RELIEVED_SHARE = 7 / 8;
+const RELIEVED_FRACTION = 7 / 8;
 /** Linux doubles the size of both socket buffers. The connection can hold one chunk of that size, and its TLS layer another one. */
 const BUFFERS_PER_CONNECTION = 8;
 /** Smaller socket buffers would hardly carry any data. */
@@ -51,7 +51,7 @@ export class ConnectionMemory {
 
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
-    this.#inProgressBytesMax = limitBytes * IN_PROGRESS_SHARE;
+    this.#inProgressBytesMax = limitBytes * IN_PROGRESS_FRACTION;
   }
 
   get usedBytes(): number {
@@ -106,7 +106,7 @@ export class ConnectionMemory {
     this.#isEvicting = true;
     const victims = [...this.#holdings].sort((a, b) => Number(b.holder.isStalled) - Number(a.holder.isStalled) || b.bytes - a.bytes);
     for (const { holder, bytes } of victims) {
-      if (this.#usedBytes <= this.#limitBytes * RELIEVED_SHARE) break;
+      if (this.#usedBytes <= this.#limitBytes * RELIEVED_FRACTION) break;
       const fault = holder.isStalled ? "does not finish its request" : "holds most of it";
       holder.evict(`the memory for requests is exhausted, and this client ${fault}: ${bytes} of ${this.#limitBytes} bytes`);
     }

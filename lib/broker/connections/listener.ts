@@ -59,7 +59,7 @@ export interface KafkaServerOptions {
 /**
  * Maximum share of the file descriptors that Kafka connections may use. The rest is for files, other nodes and the HTTP API (HAZARDS X1).
  */
-const SOCKET_SHARE = 0.7;
+const SOCKET_FRACTION = 0.7;
 /** Number of file descriptors set aside for the standard streams, the runtime and the write-ahead log. */
 const OTHER_FILES = 40;
 
@@ -100,7 +100,7 @@ export class KafkaServer {
   ) {
     this.#io = services.io;
     const configured = { ...DEFAULT_LIMITS, ...limits };
-    const socketsMax = Math.max(1, Math.floor(((this.#io.net.socketsMax ?? Infinity) - OTHER_FILES) * SOCKET_SHARE));
+    const socketsMax = Math.max(1, Math.floor(((this.#io.net.socketsMax ?? Infinity) - OTHER_FILES) * SOCKET_FRACTION));
     this.#limits = { ...configured, connectionsMax: Math.min(configured.connectionsMax, socketsMax) };
     this.#log = log ?? new PeerLog(this.#io.clock);
     this.#rate = new AcceptRate(this.#limits.acceptsPerSecondMax);

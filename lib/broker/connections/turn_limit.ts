@@ -9,7 +9,7 @@ import { type DeferredConnection, takeLightestFirst } from "./recent_load.ts";
 /** Measuring a turn costs a callback. To keep short turns cheap, a measurement starts at most this often. */
 const MEASURE_EVERY_MS = 5;
 /** The part of a turn in which requests of heavy clients may start. */
-const HEAVY_SHARE = 1 / 5;
+const HEAVY_FRACTION = 1 / 5;
 
 export class TurnLimit {
   readonly #io: Pick<Io, "clock" | "timers">;
@@ -37,7 +37,7 @@ export class TurnLimit {
       this.#io.timers.soon(this.#onTurnEnded);
     }
     const turnMs = this.#isMeasuring ? now - this.#startedAt : 0;
-    if (turnMs < this.#turnMsMax * HEAVY_SHARE || (turnMs < this.#turnMsMax && connection.isLight)) return false;
+    if (turnMs < this.#turnMsMax * HEAVY_FRACTION || (turnMs < this.#turnMsMax && connection.isLight)) return false;
     this.#deferred.add(connection);
     return true;
   }

@@ -4,7 +4,7 @@
  *
  * Three rules keep slow readers from starving other clients:
  * - A fetch gets at most half of the free memory, unless that is less than `GRANT_BYTES_MIN`.
- * - Each client may use only a fraction of the total (`CLIENT_SHARE`).
+ * - Each client may use only a fraction of the total (`CLIENT_FRACTION`).
  * - A client that holds no memory may exceed the total limit by a small amount.
  */
 import type { BufferRef } from "../../io/buffers.ts";
@@ -19,14 +19,14 @@ export const FETCH_BUDGET_BYTES = 64 * 1024 * 1024;
  */
 export const GRANT_BYTES_MIN = 1024 * 1024;
 /** Fraction of the total fetch memory that one client may use. Beyond that, its fetches wait until its earlier replies are sent. */
-const CLIENT_SHARE = 1 / 8;
+const CLIENT_FRACTION = 1 / 8;
 /**
  * Extra memory allowed beyond the fetch memory limit, as a fraction of that limit. It is reserved for clients that hold no memory yet, so
  * that slow readers cannot starve them.
  */
-const RESERVE_SHARE = 1 / 2;
+const RESERVE_FRACTION = 1 / 2;
 /** Maximum size of a fetch when memory is short, as a fraction of the fetch memory limit. With the default limit, this is 64 KiB. */
-const RESERVE_GRANT_SHARE = 1 / 1024;
+const RESERVE_GRANT_FRACTION = 1 / 1024;
 
 /** Identifies the client of a fetch. Can be any object, but must be the same one for all fetches of a connection. */
 export type FetchClient = object;
@@ -63,7 +63,7 @@ export class FetchBudget {
   }
   /** Whether the reserve is used up too. */
   get isExhausted(): boolean {
-    return this.#free <= -this.#limit * RESERVE_SHARE;
+    return this.#free <= -this.#limit * RESERVE_FRACTION;
   }
   get waiting(): number {
     return this.#queue.length;
@@ -137,7 +137,7 @@ export class FetchBudget {
 
   #partOfReserve(wanted: number, client: FetchClient): number {
     if (this.#used.has(client) || this.isExhausted) return 0;
-    return Math.min(wanted, this.#limit * RESERVE_GRANT_SHARE);
+    return Math.min(wanted, this.#limit * RESERVE_GRANT_FRACTION);
   }
 
   #grant(upTo: number, client: FetchClient, batchBytes: number): number {
@@ -150,7 +150,7 @@ export class FetchBudget {
   }
 
   #usesItsShare(client: FetchClient): boolean {
-    return (this.#used.get(client) ?? 0) >= this.#limit * CLIENT_SHARE;
+    return (this.#used.get(client) ?? 0) >= this.#limit * CLIENT_FRACTION;
   }
 
   #release(bytes: number, client: FetchClient): void {

@@ -20,7 +20,7 @@ import {
   errorCode,
   matchesFilter,
 } from "../../protocol/mod.ts";
-import { refused, type Row } from "../../state/mod.ts";
+import { refused, type Result } from "../../state/mod.ts";
 import { aclFieldsOf, codedAcl } from "../security/access/acl_codes.ts";
 import { onCluster } from "../security/access/rules.ts";
 import { type AnyHandler, handler, type RequestContext } from "../handler.ts";
@@ -84,24 +84,24 @@ export const acls: readonly AnyHandler[] = [
   }),
 ];
 
-async function change(changed: readonly Acl[], isPresent: boolean, { services, deadline }: RequestContext): Promise<Row<null>> {
+async function change(changed: readonly Acl[], isPresent: boolean, { services, deadline }: RequestContext): Promise<Result<null>> {
   if (changed.length === 0) return { ok: true, value: null };
   return await services.controller.changeAccess(changed.map((acl) => ({ type: "aclChanged", acl, isPresent })), deadline);
 }
 
-function resultOf(row: Row<unknown>) {
+function resultOf(row: Result<unknown>) {
   return row.ok ? { errorCode: 0, errorMessage: null } : { errorCode: errorCode(row.error), errorMessage: row.message };
 }
 
 const CODED_FIELDS = ["resourceType", "patternType", "operation", "permission"] as const;
 
-function aclOf(creation: CreateAclsRequest["creations"][number]): Row<Acl> {
+function aclOf(creation: CreateAclsRequest["creations"][number]): Result<Acl> {
   const acl = aclFieldsOf({ ...creation, patternType: creation.resourcePatternType });
   const problem = aclProblem(acl);
   return problem === null ? { ok: true, value: acl as Acl } : refused("INVALID_REQUEST", problem);
 }
 
-function filterOf(filter: DescribeAclsRequest): Row<AclFilter> {
+function filterOf(filter: DescribeAclsRequest): Result<AclFilter> {
   const fields = aclFieldsOf({
     ...filter,
     resourceType: filter.resourceTypeFilter,

@@ -10,7 +10,7 @@ import {
   type DescribeClientQuotasRequest,
   errorCode,
 } from "../../protocol/mod.ts";
-import { type AccessRecord, QUOTA_KEYS, type QuotaEntity, refused, type Row } from "../../state/mod.ts";
+import { type AccessRecord, QUOTA_KEYS, type QuotaEntity, refused, type Result } from "../../state/mod.ts";
 import { duplicates } from "../duplicates.ts";
 import { onCluster } from "../security/access/rules.ts";
 import { type AnyHandler, handler } from "../handler.ts";
@@ -25,7 +25,7 @@ const MATCH_TYPES = ["MATCH_TYPE_EXACT", "MATCH_TYPE_DEFAULT", "MATCH_TYPE_SPECI
 const EXACT = 0;
 const SPECIFIED = 2;
 
-const OK: Row<null> = { ok: true, value: null };
+const OK: Result<null> = { ok: true, value: null };
 const invalid = (message: string) => refused("INVALID_REQUEST", message);
 const NO_IP_QUOTAS = invalid("Cannot set a quota for an IP address: use max.connections.per.ip and max.connection.creation.rate");
 
@@ -69,7 +69,7 @@ export const clientQuotas: readonly AnyHandler[] = [
   }),
 ];
 
-function checkFilter(components: readonly Component[]): Row<null> {
+function checkFilter(components: readonly Component[]): Result<null> {
   const types = new Set<string>();
   for (const { entityType, matchType, match } of components) {
     const matchName = MATCH_TYPES[matchType];
@@ -103,7 +103,7 @@ function matches(parts: Entry["entity"], { components, strict }: DescribeClientQ
 }
 
 /** Returns the records for the changes of one entity, or why all of them are refused. */
-function recordsOf({ entity: parts, ops }: Entry): Row<readonly AccessRecord[]> {
+function recordsOf({ entity: parts, ops }: Entry): Result<readonly AccessRecord[]> {
   if (parts.length === 0) return invalid("Invalid empty client quota entity");
   const entity: { user?: string | null; clientId?: string | null } = {};
   for (const { entityType, entityName } of parts) {

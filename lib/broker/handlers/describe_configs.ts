@@ -14,7 +14,7 @@ import {
   errorCode,
   type KafkaErrorName,
 } from "../../protocol/mod.ts";
-import { refused, type Row } from "../../state/mod.ts";
+import { refused, type Result } from "../../state/mod.ts";
 import { resourceCode, resourceType } from "../config_resources.ts";
 import { configDenial, perItem } from "../security/access/rules.ts";
 import { visibleNodeId } from "../metadata/endpoints.ts";
@@ -22,7 +22,7 @@ import { handler, type RequestContext } from "../handler.ts";
 import { settingsOf } from "../operations/settings_of.ts";
 
 type Resource = DescribeConfigsRequest["resources"][number];
-type Result = DescribeConfigsResponse["results"][number];
+type ResourceResult = DescribeConfigsResponse["results"][number];
 
 /** Admin tools describe thousands of topics in one request. Doing so in one turn of the event loop would delay Raft's heartbeats. */
 const RESOURCES_PER_TURN = 250;
@@ -40,7 +40,7 @@ export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsRe
   async handle(request, context) {
     const { services, deadline } = context;
     await services.controller.current(deadline);
-    const results: Result[] = [];
+    const results: ResourceResult[] = [];
     const topics = new Set<string>();
     let configs = 0;
     for (const resource of request.resources) {
@@ -61,7 +61,7 @@ export const describeConfigs = handler<DescribeConfigsRequest, DescribeConfigsRe
 function describe(
   { resourceType: code, resourceName: name }: Resource,
   { services, connection }: RequestContext,
-): Row<readonly ConfigRow[]> {
+): Result<readonly ConfigRow[]> {
   const type = resourceType(code);
   if (type === null) return refused("INVALID_REQUEST", `Cannot describe "${name}": resource type ${code} is not supported`);
   // Behind a load balancer, this node stands in for the only broker that the client sees, while that one cannot be reached.
@@ -76,7 +76,7 @@ function result(
   { resourceType, resourceName, configurationKeys }: Resource,
   rows: readonly ConfigRow[],
   request: DescribeConfigsRequest,
-): Result {
+): ResourceResult {
   const names = configurationKeys === null || configurationKeys.length === 0 ? null : new Set(configurationKeys);
   return {
     errorCode: 0,
@@ -101,6 +101,6 @@ function result(
   };
 }
 
-function errorResult({ resourceType, resourceName }: Resource, error: KafkaErrorName, errorMessage: string): Result {
+function errorResult({ resourceType, resourceName }: Resource, error: KafkaErrorName, errorMessage: string): ResourceResult {
   return { errorCode: errorCode(error), errorMessage, resourceType, resourceName, configs: [] };
 }

@@ -5,7 +5,7 @@
  * - For brokers, only dynamic configs can be changed.
  */
 import { IncrementalAlterConfigs, type IncrementalAlterConfigsRequest, type IncrementalAlterConfigsResponse } from "../../protocol/mod.ts";
-import { type ConfigOperation, refused, type Row } from "../../state/mod.ts";
+import { type ConfigOperation, refused, type Result } from "../../state/mod.ts";
 import { changeConfigs, refusedConfigs } from "../operations/change_configs.ts";
 import { configDenial, perItem } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
@@ -30,7 +30,7 @@ export const incrementalAlterConfigs = handler<IncrementalAlterConfigsRequest, I
   refuse: ({ resources }, error, message) => ({ responses: refusedConfigs(resources, error, message) }),
 });
 
-function operationsOf(configs: RequestedChanges): Row<readonly ConfigOperation[]> {
+function operationsOf(configs: RequestedChanges): Result<readonly ConfigOperation[]> {
   const value: ConfigOperation[] = [];
   for (const { name, configOperation, value: given } of configs) {
     const operation = OPERATIONS[configOperation];

@@ -9,7 +9,7 @@ import { type Handler, handler, type RequestContext } from "../handler.ts";
 type Refuse = Handler<UnregisterBrokerRequest, UnregisterBrokerResponse>["refuse"];
 
 /** Share of the request's time that is left for the response. */
-const RESPONSE_SHARE = 0.25;
+const RESPONSE_FRACTION = 0.25;
 
 const respond: Refuse = (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage });
 
@@ -45,7 +45,7 @@ async function whileLeaving(id: number, context: RequestContext): Promise<void> 
   const waits = [
     controller.onApplied(check),
     context.whenInterrupted(resolve),
-    io.timers.after((context.deadline.at - io.clock.mono()) * (1 - RESPONSE_SHARE), resolve),
+    io.timers.after((context.deadline.at - io.clock.mono()) * (1 - RESPONSE_FRACTION), resolve),
   ];
   check();
   await promise;

@@ -4,7 +4,7 @@
  * `share.version` cannot change below version level 3.
  */
 import { errorCode, UpdateFeatures, type UpdateFeaturesRequest, type UpdateFeaturesResponse } from "../../protocol/mod.ts";
-import { FEATURE_LEVELS, featureLevels, refusalOfFeature, type Row, VERSION_FEATURE } from "../../state/mod.ts";
+import { FEATURE_LEVELS, featureLevels, refusalOfFeature, type Result, VERSION_FEATURE } from "../../state/mod.ts";
 import { onCluster } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
@@ -40,7 +40,7 @@ export const updateFeatures = handler<UpdateFeaturesRequest, UpdateFeaturesRespo
   refuse: (_request, error, errorMessage) => ({ errorCode: errorCode(error), errorMessage, results: [] }),
 });
 
-const messageOf = (row: Row<null>): string | null => row.ok ? null : row.message;
+const messageOf = (row: Result<null>): string | null => row.ok ? null : row.message;
 
 function refusal({ feature, maxVersionLevel }: Update, why: string): UpdateFeaturesResponse {
   const message = "The update failed for all features since the following feature had an error: " +

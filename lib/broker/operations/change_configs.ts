@@ -5,7 +5,7 @@
 import type { ConfigChange } from "../../controller/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import { errorCode, type KafkaErrorName } from "../../protocol/mod.ts";
-import { type ConfigOperation, refused, type Row } from "../../state/mod.ts";
+import { type ConfigOperation, refused, type Result } from "../../state/mod.ts";
 import { resourceType } from "../config_resources.ts";
 import { duplicates } from "../duplicates.ts";
 import type { Services } from "../services.ts";
@@ -14,7 +14,7 @@ export interface ConfigResource {
   readonly resourceType: number;
   readonly resourceName: string;
   /** Requested changes of the resource, or an error if one of them is invalid. */
-  readonly operations: Row<readonly ConfigOperation[]>;
+  readonly operations: Result<readonly ConfigOperation[]>;
 }
 
 export interface ConfigResponse {
@@ -56,7 +56,7 @@ export function refusedConfigs(
   return resources.map((resource) => response(resource, refused(error, message)));
 }
 
-function toChange({ resourceType: code, resourceName, operations }: ConfigResource, replaceAll: boolean): Row<ConfigChange> {
+function toChange({ resourceType: code, resourceName, operations }: ConfigResource, replaceAll: boolean): Result<ConfigChange> {
   const type = resourceType(code);
   if (type === null) {
     return refused("INVALID_REQUEST", `Cannot change the settings of "${resourceName}": resource type ${code} is not supported`);
@@ -67,7 +67,7 @@ function toChange({ resourceType: code, resourceName, operations }: ConfigResour
 
 function response(
   { resourceType, resourceName }: { readonly resourceType: number; readonly resourceName: string },
-  row: Row<unknown>,
+  row: Result<unknown>,
 ): ConfigResponse {
   return { errorCode: row.ok ? 0 : errorCode(row.error), errorMessage: row.ok ? null : row.message, resourceType, resourceName };
 }

@@ -1,7 +1,7 @@
 /** Deletes the oldest records of a partition, for the Kafka API and the HTTP API. Source: KIP-107. */
 import type { Deadline } from "../../io/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { isInternalTopic, recordDeletionProblem, refused, type Row } from "../../state/mod.ts";
+import { isInternalTopic, recordDeletionProblem, refused, type Result } from "../../state/mod.ts";
 import type { Call } from "../call.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { confirmLeadership, leadershipOf } from "./leadership.ts";
@@ -18,7 +18,7 @@ export async function deleteRecordsBefore(
   index: number,
   offset: number,
   { deadline }: Call,
-): Promise<Row<number>> {
+): Promise<Result<number>> {
   const hosted = services.partitions.byName(topic, index) !== null;
   const problem = hosted ? recordDeletionProblem(topic) : null;
   if (problem !== null) return refused(isInternalTopic(topic) ? "INVALID_TOPIC_EXCEPTION" : "POLICY_VIOLATION", problem);
@@ -50,7 +50,7 @@ export async function advanceLogStart(
   led: Partition,
   startOffset: number,
   deadline: Deadline,
-): Promise<Row<number>> {
+): Promise<Result<number>> {
   const { topic, topicId, partition, leaderEpoch } = led;
   if (led.settings.log.localRetention !== undefined && startOffset > led.logStartOffset) {
     const changes = [{ topicId, partition, leaderEpoch, action: "delete", startOffset }] as const;

@@ -2,7 +2,7 @@
 import { InvariantBroken } from "../../io/mod.ts";
 import { errorName, type Int64, type KafkaErrorName, lagOf, ListOffsets, type NodeId } from "../../protocol/mod.ts";
 import type { CommittedOffset } from "../../state/groups/mod.ts";
-import { refused, type Row } from "../../state/mod.ts";
+import { refused, type Result } from "../../state/mod.ts";
 import type { Call } from "../call.ts";
 import type { Services } from "../services.ts";
 import { leaderOf, type PartitionName } from "./led_partition.ts";
@@ -59,8 +59,8 @@ export async function leaderOffsets(
   timestamp: Int64,
   call: Call,
   isCommittedOnly = false,
-): Promise<readonly Row<number>[]> {
-  const rows = new Map<string, Row<number>>();
+): Promise<readonly Result<number>[]> {
+  const rows = new Map<string, Result<number>>();
   const led: (PartitionName & { readonly node: NodeId })[] = [];
   // Removes duplicates, because ListOffsets rejects them.
   for (const [key, name] of new Map(partitions.map((name) => [keyOf(name), name]))) {
@@ -95,5 +95,5 @@ export async function leaderOffsets(
 
 const keyOf = ({ topic, partition }: PartitionName): string => `${topic}/${partition}`;
 
-const unavailable = ({ topic, partition }: PartitionName, reason: string): Row<number> =>
+const unavailable = ({ topic, partition }: PartitionName, reason: string): Result<number> =>
   refused("LEADER_NOT_AVAILABLE", `Cannot get the offsets of partition ${partition} of "${topic}": ${reason}; retry in a moment`);

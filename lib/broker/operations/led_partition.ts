@@ -1,7 +1,7 @@
 /** Finds the leader of a partition, or explains why there is none. */
 import { type KafkaErrorName, type NodeId, nodeId } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { refused, type Row } from "../../state/mod.ts";
+import { refused, type Result } from "../../state/mod.ts";
 import type { Services } from "../services.ts";
 
 export interface PartitionName {
@@ -10,7 +10,7 @@ export interface PartitionName {
 }
 
 /** Returns a partition that this node leads, or an error that names the partition's leader. */
-export function ledPartition(services: Services, topic: string, index: number): Row<Partition> {
+export function ledPartition(services: Services, topic: string, index: number): Result<Partition> {
   const partition = services.partitions.byName(topic, index);
   if (partition?.isFilling) {
     return refused("NOT_LEADER_OR_FOLLOWER", `"${topic}" is being restored from the bucket: "barnabas bucket status" shows the progress`);
@@ -33,7 +33,7 @@ export function ledPartition(services: Services, topic: string, index: number): 
 }
 
 /** Returns the node that leads a partition. Fails with LEADER_NOT_AVAILABLE if there is no leader that works and is reachable. */
-export function leaderOf(services: Services, { topic, partition }: PartitionName): Row<NodeId> {
+export function leaderOf(services: Services, { topic, partition }: PartitionName): Result<NodeId> {
   const led = ledPartition(services, topic, partition);
   if (led.ok) return { ok: true, value: services.nodeId };
   const leader = services.controller.image.topics.get(topic)?.partitions[partition]?.leader;

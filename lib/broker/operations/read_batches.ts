@@ -16,7 +16,7 @@ import {
 } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { CorruptLog } from "../../storage/mod.ts";
-import { refused, type Row } from "../../state/mod.ts";
+import { refused, type Result } from "../../state/mod.ts";
 import type { Call } from "../call.ts";
 import type { Services } from "../services.ts";
 import type { PartitionName } from "./led_partition.ts";
@@ -51,7 +51,7 @@ export interface ReadBatch {
 }
 
 /** Returns the next batches, or none at the end of the readable log. @throws {DeadlineExceeded} */
-export function readBatches(services: Services, range: BatchRange, call: Call): Promise<Row<readonly ReadBatch[]>> {
+export function readBatches(services: Services, range: BatchRange, call: Call): Promise<Result<readonly ReadBatch[]>> {
   return fetchBatches(services, range, range.isCommittedOnly, call);
 }
 
@@ -61,7 +61,7 @@ export async function readWithTransactions(
   local: Partition | null,
   range: BatchRange,
   call: Call,
-): Promise<Row<readonly ReadBatch[]>> {
+): Promise<Result<readonly ReadBatch[]>> {
   if (range.isCommittedOnly || !local?.isLeader) return await readBatches(services, range, call);
   // The bucket has only ended transactions, and only a fetch returns their outcomes.
   if (range.from < local.localStartOffset) return await fetchBatches(services, range, true, call);
@@ -100,7 +100,7 @@ async function withOutcomes(local: Partition, from: number, batches: readonly Re
 }
 
 /** @param isStable whether to stop at the last stable offset. Only such a fetch lists the aborted transactions. */
-function fetchBatches(services: Services, range: BatchRange, isStable: boolean, call: Call): Promise<Row<readonly ReadBatch[]>> {
+function fetchBatches(services: Services, range: BatchRange, isStable: boolean, call: Call): Promise<Result<readonly ReadBatch[]>> {
   const { topic, partition, from, maxBytes } = range;
   const unused = {
     currentLeaderEpoch: -1,
@@ -137,7 +137,7 @@ function batchesOf(
   { errorCode: requestError, responses }: FetchResponse,
   range: BatchRange,
   isStable: boolean,
-): Row<readonly ReadBatch[]> {
+): Result<readonly ReadBatch[]> {
   const action = `Cannot read partition ${range.partition} of "${range.topic}" at offset ${range.from}`;
   const row = responses[0]?.partitions[0];
   const error = errorName(requestError || row!.errorCode);

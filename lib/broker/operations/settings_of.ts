@@ -1,6 +1,6 @@
 /** Returns the configs of a resource with their sources, synonyms and documentation. Source: KIP-226, KIP-569. */
 import { type ConfigRow, describeConfigs as rowsOf, describeTopicConfigs } from "../../config/mod.ts";
-import { type ConfigResourceType, refused, type Row, topicNameProblem } from "../../state/mod.ts";
+import { type ConfigResourceType, refused, type Result, topicNameProblem } from "../../state/mod.ts";
 import type { Services } from "../services.ts";
 
 /** New values of overrides by name. Null removes an override. */
@@ -10,7 +10,12 @@ type Changes = readonly { readonly name: string; readonly value: string | null }
  * Returns the configs of a resource. For brokers, an empty `name` selects the cluster-wide defaults.
  * @param planned validated changes. The result shows the configs as if these changes were applied.
  */
-export function settingsOf(type: ConfigResourceType, name: string, services: Services, planned: Changes = []): Row<readonly ConfigRow[]> {
+export function settingsOf(
+  type: ConfigResourceType,
+  name: string,
+  services: Services,
+  planned: Changes = [],
+): Result<readonly ConfigRow[]> {
   const { controller, nodeId, nodeSettings } = services;
   const cannot = `Cannot describe "${name}"`;
   switch (type) {

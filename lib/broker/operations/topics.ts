@@ -1,6 +1,6 @@
 /** Creates and deletes partitions for a client, within its `controller_mutation_rate`. Source: KIP-599. */
 import type { Controller } from "../../controller/types.ts";
-import { refused, type Row } from "../../state/mod.ts";
+import { refused, type Result } from "../../state/mod.ts";
 import type { Services } from "../services.ts";
 import type { Client } from "../security/quotas/quotas.ts";
 
@@ -19,8 +19,8 @@ export function topicChanges({ controller, quotas, settings }: Services, client:
   const limited = async <Item, Value>(
     items: readonly Item[],
     costOf: (item: Item) => number,
-    change: (accepted: readonly Item[]) => Promise<readonly Row<Value>[]>,
-  ): Promise<readonly Row<Value>[]> => {
+    change: (accepted: readonly Item[]) => Promise<readonly Result<Value>[]>,
+  ): Promise<readonly Result<Value>[]> => {
     const costs = items.map((item) => Math.max(0, costOf(item)));
     let count = 0;
     for (let left = quotas.available(limit); count < items.length && (left >= 0 || !mayRefuse); count++) left -= costs[count]!;

@@ -20,7 +20,7 @@ import {
   recordsPayload,
 } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { featureLevel, refused, type Row, type TopicImage } from "../../state/mod.ts";
+import { featureLevel, refused, type Result, type TopicImage } from "../../state/mod.ts";
 import type { RecordRange } from "../../state/share/mod.ts";
 import { NODE_CALLER } from "../call.ts";
 import { writeBatch } from "../operations/write_batch.ts";
@@ -42,7 +42,7 @@ export interface DeadRecords {
 }
 
 /** Returns the dead-letter topic of a group. The node writes there with its own rights, so the topic must be marked for this. */
-export function deadLetterTopic({ controller: { image }, settings }: Services, name: string): Row<TopicImage> {
+export function deadLetterTopic({ controller: { image }, settings }: Services, name: string): Result<TopicImage> {
   const cannot = `Cannot write dead letters to "${name}"`;
   const prefix = settings.errorsDeadletterqueueTopicNamePrefix;
   if (featureLevel(image, "share.version") < 2) return refused("UNSUPPORTED_VERSION", `${cannot}: raise the feature share.version to 2`);
@@ -59,7 +59,7 @@ export function deadLetterTopic({ controller: { image }, settings }: Services, n
 }
 
 /** Writes one batch of dead letters. Returns the offset up to which all of `ranges` are written, or no longer in the log. */
-export async function writeDeadLetters(services: Services, dead: DeadRecords, deadline: Deadline): Promise<Row<number>> {
+export async function writeDeadLetters(services: Services, dead: DeadRecords, deadline: Deadline): Promise<Result<number>> {
   const name = dead.config.deadLetterTopic;
   // An administrator has removed the setting.
   if (name === null) return { ok: true, value: Infinity };
@@ -90,7 +90,7 @@ export async function writeDeadLetters(services: Services, dead: DeadRecords, de
   }
 }
 
-async function existingTopic(services: Services, name: string, deadline: Deadline): Promise<Row<TopicImage>> {
+async function existingTopic(services: Services, name: string, deadline: Deadline): Promise<Result<TopicImage>> {
   const found = deadLetterTopic(services, name);
   if (found.ok || found.error !== "UNKNOWN_TOPIC_OR_PARTITION" || !services.settings.errorsDeadletterqueueAutoCreateTopicsEnable) {
     return found;

@@ -17,7 +17,7 @@ import {
   type Type,
   uuid,
 } from "../../protocol/mod.ts";
-import type { Row } from "../../state/mod.ts";
+import type { Result } from "../../state/mod.ts";
 import type { Acknowledgement, Claim } from "../../state/share/mod.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { firstBatchBytes } from "../fetch/fetch_read.ts";
@@ -71,7 +71,7 @@ const DISPLACED: Outcome = { error: "KAFKA_STORAGE_ERROR", message: "The partiti
 
 const unstored = (cause: string): Outcome => ({ error: "COORDINATOR_NOT_AVAILABLE", message: `Cannot store the position: ${cause}` });
 
-const ok = <T>(value: T): Row<T> => ({ ok: true, value });
+const ok = <T>(value: T): Result<T> => ({ ok: true, value });
 
 export const failed = ({ topicId, partition }: PartitionId, { error, message }: Outcome): Received => (
   { topicId, partition, error, message, records: [], acquired: [] }

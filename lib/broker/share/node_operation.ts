@@ -14,7 +14,7 @@ import {
   type Type,
   type WrittenStruct,
 } from "../../protocol/mod.ts";
-import { refused, type Row } from "../../state/mod.ts";
+import { refused, type Result } from "../../state/mod.ts";
 import { NODE_CALLER } from "../call.ts";
 import { type AnyHandler, handler, NO_REPLY } from "../handler.ts";
 import { checkedByHandler } from "../security/access/rules.ts";
@@ -39,25 +39,25 @@ export const callUntil = (deadline: Deadline): ShareCall => ({
 export const sleep = ({ io }: Services, ms: number): Promise<void> =>
   new Promise((resolve) => io.deadlines.wake(io.deadlines.in("share.pause", ms), resolve));
 
-export interface NodeOperation<Request, Result> {
+export interface NodeOperation<Request, Reply> {
   /** Executes the requests of other nodes. */
   readonly handler: AnyHandler;
   /** Runs the operation on a node. If that does not respond, the error is REQUEST_TIMED_OUT, and the outcome is unknown. */
-  at(node: NodeId, request: Request, call: ShareCall): Promise<Row<Result>>;
+  at(node: NodeId, request: Request, call: ShareCall): Promise<Result<Reply>>;
 }
 
-interface Declaration<Request extends Fields, Result extends Fields> {
+interface Declaration<Request extends Fields, Reply extends Fields> {
   readonly name: string;
   readonly apiKey: number;
   readonly request: Request;
-  readonly result: Result;
+  readonly result: Reply;
 }
 
-export function nodeOperation<Request extends Fields, Result extends Fields>(
+export function nodeOperation<Request extends Fields, Reply extends Fields>(
   services: Services,
-  { name, apiKey, request, result }: Declaration<Request, Result>,
-  run: (request: ReadStruct<Request>, call: ShareCall) => Promise<Row<WrittenStruct<Result>>>,
-): NodeOperation<ReadStruct<Request>, WrittenStruct<Result>> {
+  { name, apiKey, request, result }: Declaration<Request, Reply>,
+  run: (request: ReadStruct<Request>, call: ShareCall) => Promise<Result<WrittenStruct<Reply>>>,
+): NodeOperation<ReadStruct<Request>, WrittenStruct<Reply>> {
   const head = { apiKey, versions: [0, 0], flexible: 0 } as const;
   const declared = api(
     name,
@@ -86,7 +86,7 @@ export function nodeOperation<Request extends Fields, Result extends Fields>(
       if (node === services.nodeId) return await run(request, call);
       try {
         const { error, message, result } = await services.nodeRequests!.send(node, declared, 0, request, call.deadline, NODE_CALLER, call);
-        return result === null ? refused(error, message ?? error) : { ok: true, value: result as WrittenStruct<Result> };
+        return result === null ? refused(error, message ?? error) : { ok: true, value: result as WrittenStruct<Reply> };
       } catch (error) {
         if (!(error instanceof Error) || error instanceof InvariantBroken) throw error;
         return refused("REQUEST_TIMED_OUT", error.message);

@@ -2,7 +2,7 @@
 import type { ShareGroupConfig } from "../../config/mod.ts";
 import { bytes, int32, int64, kafkaError, nullable, string, type Uuid, uuid } from "../../protocol/mod.ts";
 import type { SharePositionsReply } from "../../state/groups/mod.ts";
-import { refused, type Row, type TopicImage } from "../../state/mod.ts";
+import { refused, type Result, type TopicImage } from "../../state/mod.ts";
 import { encodeWindow, windowAt } from "../../state/share/mod.ts";
 import { NODE_CALLER } from "../call.ts";
 import { isUnexpected } from "../error_mapping.ts";
@@ -61,12 +61,12 @@ export class PositionStore {
   }
 
   /** Fences all earlier writers, and returns the stored window. */
-  open(position: OpenPosition): Promise<Row<{ readonly window: Uint8Array }>> {
+  open(position: OpenPosition): Promise<Result<{ readonly window: Uint8Array }>> {
     return this.#atCoordinator(this.#open, position);
   }
 
   /** Fails with FENCED_STATE_EPOCH if the position must be opened again. After other errors, the write may be repeated. */
-  write(position: OpenPosition, sequence: number, window: Uint8Array | null): Promise<Row<unknown>> {
+  write(position: OpenPosition, sequence: number, window: Uint8Array | null): Promise<Result<unknown>> {
     return this.#atCoordinator(this.#write, { ...position, sequence, window });
   }
 
@@ -124,10 +124,10 @@ export class PositionStore {
     });
   }
 
-  async #atCoordinator<Request extends OpenPosition, Result>(
-    operation: NodeOperation<Request, Result>,
+  async #atCoordinator<Request extends OpenPosition, Reply>(
+    operation: NodeOperation<Request, Reply>,
     request: Request,
-  ): Promise<Row<Result>> {
+  ): Promise<Result<Reply>> {
     const { groups, io } = this.#services;
     const deadline = io.deadlines.in("share.position", STORE_MS);
     const { error, nodeId } = await groups.locate(request.groupId, deadline);
@@ -135,5 +135,5 @@ export class PositionStore {
   }
 }
 
-const rowOf = <T>({ error, message }: SharePositionsReply, value: T): Row<T> =>
+const rowOf = <T>({ error, message }: SharePositionsReply, value: T): Result<T> =>
   error === "NONE" ? { ok: true, value } : refused(error, message ?? kafkaError(error).text);

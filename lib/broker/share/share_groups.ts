@@ -3,7 +3,7 @@ import { resolveShareGroupConfig, type ShareGroupConfig } from "../../config/mod
 import { type Deadline, narrow, stopIfBroken } from "../../io/mod.ts";
 import { kafkaError, type NodeId, nodeId, type Uuid } from "../../protocol/mod.ts";
 import type { FencedWriter } from "../../coordinator/mod.ts";
-import { featureLevel, refusalBelowLevel, refused, type Row, type TopicImage, VERSION_LEVELS } from "../../state/mod.ts";
+import { featureLevel, refusalBelowLevel, refused, type Result, type TopicImage, VERSION_LEVELS } from "../../state/mod.ts";
 import { type Backlog, decodeWindow, DeliveryWindow, encodeWindow, type StoredWindow, windowBelow } from "../../state/share/mod.ts";
 import type { AnyHandler } from "../handler.ts";
 import type { Services } from "../services.ts";
@@ -81,7 +81,7 @@ export class Shares implements ShareGroups {
     return resolveShareGroupConfig(this.#services.controller.image.configs("group", groupId), this.#services.settings);
   }
 
-  deadLetterTopicOf(groupId: string): Row<TopicImage | null> {
+  deadLetterTopicOf(groupId: string): Result<TopicImage | null> {
     const name = this.configOf(groupId).deadLetterTopic;
     return name === null ? { ok: true, value: null } : deadLetterTopic(this.#services, name);
   }
@@ -139,7 +139,7 @@ export class Shares implements ShareGroups {
     return outcomes.find(({ error }) => error !== "NONE") ?? SUCCESS;
   }
 
-  async progress(groupId: string, deadline: Deadline): Promise<Row<readonly PartitionProgress[] | null>> {
+  async progress(groupId: string, deadline: Deadline): Promise<Result<readonly PartitionProgress[] | null>> {
     const { groups, controller, io } = this.#services;
     const { error, progress } = groups.shareProgress(groupId);
     if (error !== "NONE") return refused(error, `Cannot read group "${groupId}": ${kafkaError(error).text}`);

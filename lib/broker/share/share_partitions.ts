@@ -3,7 +3,7 @@ import type { ShareGroupConfig } from "../../config/mod.ts";
 import { randomUuid } from "../../controller/mod.ts";
 import type { Uuid } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { refused, type Row } from "../../state/mod.ts";
+import { refused, type Result } from "../../state/mod.ts";
 import { decodeWindow, noDeliveries, type StoredWindow, windowBelow } from "../../state/share/mod.ts";
 import { kafkaErrorOf } from "../error_mapping.ts";
 import { type Leadership, leadershipOf } from "../operations/leadership.ts";
@@ -22,7 +22,7 @@ const NOT_LED = refused(NOT_LEADER.error, NOT_LEADER.message!);
 const shareKey = (groupId: string, id: PartitionId): string => `${keyOf(id)}/${groupId}`;
 
 /** Returns the offset up to which a window of this leader epoch is valid. After an election that has lost records, their offsets belong to new ones. */
-export async function keptEnd({ io, controller }: Services, partition: Partition, leaderEpoch: number): Promise<Row<number>> {
+export async function keptEnd({ io, controller }: Services, partition: Partition, leaderEpoch: number): Promise<Result<number>> {
   const uncleanEpoch = controller.image.topicById(partition.topicId)?.partitions[partition.partition]?.uncleanEpoch ?? 0;
   try {
     // The new records may have left the disk. Without an unclean election, workers must not depend on the bucket.
@@ -41,11 +41,11 @@ export class SharePartitions implements ShareNode {
   readonly #recordsMax: number;
   readonly #partitionsMax: number;
   readonly #open = new Map<string, SharePartition>();
-  readonly #opening = new Map<string, { readonly writer: Uuid; readonly result: Promise<Row<SharePartition>> }>();
+  readonly #opening = new Map<string, { readonly writer: Uuid; readonly result: Promise<Result<SharePartition>> }>();
   #isClosed = false;
 
   constructor(readonly services: Services, readonly store: PositionStore, readonly configOf: (groupId: string) => ShareGroupConfig) {
-    const bytes = services.memory.shareOf("shareGroups");
+    const bytes = services.memory.budgetOf("shareGroups");
     this.freeRecords = this.#recordsMax = Math.floor(bytes / 2 / RECORD_BYTES);
     this.#partitionsMax = Math.floor(bytes / 2 / PARTITION_BYTES);
   }
@@ -60,7 +60,7 @@ export class SharePartitions implements ShareNode {
   }
 
   /** Returns a share partition, and loads it from the coordinator if necessary. */
-  open(groupId: string, id: PartitionId): Row<SharePartition> | Promise<Row<SharePartition>> {
+  open(groupId: string, id: PartitionId): Result<SharePartition> | Promise<Result<SharePartition>> {
     const key = shareKey(groupId, id);
     const known = this.#open.get(key);
     if (known?.refresh()) return { ok: true, value: known };
@@ -92,7 +92,7 @@ export class SharePartitions implements ShareNode {
     for (const share of this.all()) share.close();
   }
 
-  async #load(key: string, leadership: Leadership, position: OpenPosition): Promise<Row<SharePartition>> {
+  async #load(key: string, leadership: Leadership, position: OpenPosition): Promise<Result<SharePartition>> {
     let isWanted = false;
     const opened = await this.#openWindow(leadership.partition, position).finally(() => {
       isWanted = this.#opening.get(key)?.writer === position.writer;
@@ -111,7 +111,7 @@ export class SharePartitions implements ShareNode {
   }
 
   /** Returns the stored window, and the part of it that is still valid. */
-  async #openWindow(partition: Partition, position: OpenPosition): Promise<Row<Record<"stored" | "window", StoredWindow>>> {
+  async #openWindow(partition: Partition, position: OpenPosition): Promise<Result<Record<"stored" | "window", StoredWindow>>> {
     const opened = await this.store.open(position);
     if (!opened.ok) return opened;
     const stored = decodeWindow(opened.value.window);

@@ -2,7 +2,7 @@
 import type { ShareGroupConfig } from "../../config/mod.ts";
 import type { BufferRef, Deadline } from "../../io/mod.ts";
 import type { Chunks, KafkaErrorName, Uuid } from "../../protocol/mod.ts";
-import type { Row, TopicImage } from "../../state/mod.ts";
+import type { Result, TopicImage } from "../../state/mod.ts";
 import type { Acknowledgement, AcquiredRange, Backlog, DeliveryCounts, StoredWindow } from "../../state/share/mod.ts";
 
 /** The parts of a `RequestContext` that an operation needs. */
@@ -94,7 +94,7 @@ export interface ShareGroups {
   refusal(): Outcome | null;
   configOf(groupId: string): ShareGroupConfig;
   /** Returns the dead-letter topic of a group, null if it has none, or why the topic cannot be used. */
-  deadLetterTopicOf(groupId: string): Row<TopicImage | null>;
+  deadLetterTopicOf(groupId: string): Result<TopicImage | null>;
 
   // ── on any node ──
   /**
@@ -114,7 +114,7 @@ export interface ShareGroups {
   /** Gives the group a position in all partitions of the topics, by `share.auto.offset.reset`. Skips those whose leader does not respond. */
   initialize(groupId: string, topicIds: readonly Uuid[]): Promise<Outcome>;
   /** Returns the partitions in which the group has a position. Null if there is no such share group. */
-  progress(groupId: string, deadline: Deadline): Promise<Row<readonly PartitionProgress[] | null>>;
+  progress(groupId: string, deadline: Deadline): Promise<Result<readonly PartitionProgress[] | null>>;
   /** Replaces positions of a group without members, and creates it if necessary. The partitions must exist. */
   reset(groupId: string, positions: readonly (PartitionId & { readonly window: StoredWindow })[], deadline: Deadline): Promise<Outcome>;
 

@@ -1,7 +1,7 @@
 /** Restores topics, settings, users, ACLs and quotas from a catalog. Each step can be repeated after a change of the controller. */
 import { cleanupDefaults } from "../../config/mod.ts";
 import type { NewTopic } from "../../controller/types.ts";
-import { type AccessRecord, isProtectedTopic, type Row, type TopicRestore } from "../../state/mod.ts";
+import { type AccessRecord, isProtectedTopic, type Result, type TopicRestore } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Entry, Settings, TopicMetadata } from "../catalog/types.ts";
 import { type Context, log, STEP_MS } from "../context.ts";
@@ -78,7 +78,7 @@ function parts<Item>(items: readonly Item[], sizeOf: (item: Item) => number): re
   return [...Map.groupBy(items, (item) => Math.floor((total += sizeOf(item)) / COMMAND_ITEMS)).values()];
 }
 
-function expectDone(rows: readonly Row<unknown>[]): void {
+function expectDone(rows: readonly Result<unknown>[]): void {
   const refusal = rows.find((row) => !row.ok);
   if (refusal === undefined) return;
   if (refusal.error === "REQUEST_TIMED_OUT" || refusal.error === "INVALID_REPLICATION_FACTOR") throw new StepFailed(refusal.message);

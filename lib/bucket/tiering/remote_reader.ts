@@ -10,7 +10,7 @@ import { ChunkIndex, nameOf, type Span, type SpanContent } from "./chunk_index.t
 import { type Download, Downloads } from "./downloads.ts";
 
 /** The part of the cache that is for the index. */
-const INDEX_SHARE = 1 / 8;
+const INDEX_FRACTION = 1 / 8;
 const WARNING_MS = 60_000;
 
 type Loaded = Download & { readonly content: SpanContent };
@@ -24,8 +24,8 @@ export class RemoteReader implements RemoteLogs {
 
   constructor(context: Context) {
     const { services: { io }, limits: { cacheBytes } } = this.#context = context;
-    this.#index = new ChunkIndex(context, cacheBytes * INDEX_SHARE);
-    this.#downloads = new Downloads(io, cacheBytes * (1 - INDEX_SHARE));
+    this.#index = new ChunkIndex(context, cacheBytes * INDEX_FRACTION);
+    this.#downloads = new Downloads(io, cacheBytes * (1 - INDEX_FRACTION));
   }
 
   get cachedBytes(): number {

@@ -13,7 +13,7 @@ import type { LogState, OffsetRange, UploadResult } from "../messages.ts";
 const STRANDED_MIN = 4;
 /** From this age on, or from this part of the size of a full chunk on, an object of its own costs less than repeated uploads. */
 const SETTLED_MS = 6 * 3_600_000;
-const SETTLED_SHARE = 1 / 4;
+const SETTLED_FRACTION = 1 / 4;
 
 export interface MergeRules {
   /** Chunks from this size on are not merged. */
@@ -139,7 +139,7 @@ export function needsOwnPacks({ chunks }: PartitionCopy, { tiering }: LogState, 
   return tiering !== undefined && ranges.some(({ from, end }) => {
     const replaced = chunks.slice(indexAt(chunks, from), indexAt(chunks, end));
     const isOld = Math.abs(nowMs - (replaced[0]!.firstMs ?? nowMs)) >= SETTLED_MS;
-    return isOld || sizeOf(replaced) >= tiering.chunkBytes * SETTLED_SHARE;
+    return isOld || sizeOf(replaced) >= tiering.chunkBytes * SETTLED_FRACTION;
   });
 }
 

@@ -20,8 +20,8 @@ import { accept, duePacks, extendForSkip, followLog, keptEndOf, needsOwnPacks, n
 import type { ReadBack } from "./read_back.ts";
 
 /** The parts of the interval for open transactions, and for uploading offsets again or reading them back. New records may take all of it. */
-const TRANSACTION_SHARE = 1 / 6;
-const REWRITE_SHARE = 1 / 3;
+const TRANSACTION_FRACTION = 1 / 6;
+const REWRITE_FRACTION = 1 / 3;
 /** The longest wait for open transactions if no group offsets depend on them. */
 const SHORT_WAIT_MS = 1_000;
 /** Time for replacing the copy of a compacted log. If that takes several rounds, the copy lacks some keys meanwhile (see `accept`). */
@@ -100,13 +100,13 @@ export class Round {
     if (memory.cut !== null && !isUsable(this.#draft.catalog, memory.cut)) memory.cut = null;
     if (hasAllRecords) await this.#copyPositions(offsets, records);
     if (memory.cut !== null) keepPacks(this.#draft, memory.cut);
-    await readBack.ofEarlierUploads(this.#draft, this.tiered, intervalMs * REWRITE_SHARE);
+    await readBack.ofEarlierUploads(this.#draft, this.tiered, intervalMs * REWRITE_FRACTION);
     memory.hadBacklog = this.hasBacklog;
     if (this.hasBacklog) {
       this.problem ??= "The bucket takes records more slowly than they arrive, or is still catching up";
       return null;
     }
-    this.#accept(await this.#store(await this.#rewrites(records), intervalMs * REWRITE_SHARE, false));
+    this.#accept(await this.#store(await this.#rewrites(records), intervalMs * REWRITE_FRACTION, false));
     const hasPositions = memory.hasWholeCut && offsets.every((log) => this.isCompared(log));
     return hasAllRecords && hasPositions ? this.#completeAt([...offsets, ...records]) : null;
   }
@@ -123,7 +123,7 @@ export class Round {
       const result = results.get(keyOf(log));
       return result === undefined ? this.#isCopied(log) : onlyExtends(result, this.#copyOf(log), log);
     });
-    const again = await this.#store(await this.#rewrites(extended, true), intervalMs * REWRITE_SHARE, false);
+    const again = await this.#store(await this.#rewrites(extended, true), intervalMs * REWRITE_FRACTION, false);
     const stored = [...fresh, ...again];
     // A cut without positions need not wait, and would only hold up the next one.
     const awaited = stored.some(({ packs }) => packs.length > 0) ? records : [];
@@ -164,7 +164,7 @@ export class Round {
   async #survey() {
     const [context, draft] = [this.#context, this.#draft];
     const { controller, nodeSettings } = context.services;
-    const waitMs = Math.round(this.#options.intervalMs * TRANSACTION_SHARE);
+    const waitMs = Math.round(this.#options.intervalMs * TRANSACTION_FRACTION);
     const shortWaitMs = Math.min(waitMs, SHORT_WAIT_MS);
     const surveyOf = (name: string): Promise<Logs> => {
       const topic = controller.image.topics.get(name);

@@ -34,7 +34,7 @@ import { CLOCK_ERROR_MS, noteEarlyExpiry } from "./wrong_clock.ts";
  * The part of `bucket.undo.ms` for which each of three steps may wait: the replacement of a wasteful pack, the next snapshot, and the
  * deletion of expired objects.
  */
-const CLEANUP_SHARE = 1 / 16;
+const CLEANUP_FRACTION = 1 / 16;
 /** A bucket with more packs is listed less often, so that the listings need about one request a minute. */
 const SWEEP_PACKS = 10_000;
 /** The first pause after a round that has left something out. It doubles up to the interval. */
@@ -196,7 +196,7 @@ export class Writer {
     return this.#context.services.settings.bucketLagMs / 2;
   }
   get #cleanupDelayMs(): number {
-    return undoMs(this.#context) * CLEANUP_SHARE;
+    return undoMs(this.#context) * CLEANUP_FRACTION;
   }
 
   async #step(): Promise<number> {

@@ -8,19 +8,19 @@ import {
   runPlan,
   runSeeds,
   shrink,
+  type Suite,
+  SUITES,
   Tally,
-  type Tier,
-  TIERS,
   violationKey,
 } from "../../sim/mod.ts";
-import type { Failure, Plan, RunResult, TierName } from "../../sim/mod.ts";
+import type { Failure, Plan, RunResult, SuiteName } from "../../sim/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { type Command, command } from "../framework/declare.ts";
 import { CommandFailed, ExitCode } from "../framework/exit.ts";
 import { counted, durationText } from "../framework/values.ts";
 import { SimLine } from "./line.ts";
-import { commandFor, endlessText, type FailureReport, reportText, type TierReport, tierReport } from "./report.ts";
-import { simulationRequest, type TierLoaders, tiersNamed } from "./request.ts";
+import { commandFor, endlessText, type FailureReport, reportText, type SuiteReport, suiteReport } from "./report.ts";
+import { simulationRequest, type SuiteLoaders, suitesNamed } from "./request.ts";
 
 /** Maximum number of failures to shrink. Duplicates of a failure are not shrunk and do not count. */
 const SHRUNK_MAX = 5;
@@ -51,20 +51,20 @@ async function checkDirectory({ host }: Context, path: string): Promise<void> {
   throw new CommandFailed(`Cannot use --out ${path}: ${problem}`);
 }
 
-/** Declares `barnabas sim`. @param tiers the available simulations, by name. Tests pass their own. */
-export const simCommandOf = (tiers: TierLoaders): Command =>
+/** Declares `barnabas sim`. @param suites the available simulations, by name. Tests pass their own. */
+export const simCommandOf = (suites: SuiteLoaders): Command =>
   command({
     name: "sim",
     summary: "test the broker by deterministic simulation with failing machines",
     details: `Simulates clocks, disks, networks and crashes in this process. A seed always produces the same run. Exits with 1 after a
-violation. Tiers: raft (the consensus of the controllers), peers (the same with connections between the nodes), metadata (topics on
+violation. Suites: raft (the consensus of the controllers), peers (the same with connections between the nodes), metadata (topics on
 top of Raft), storage (logs on a disk that loses power), broker (a whole broker with clients), cluster (three brokers with clients).
 Seeds are only valid for the same version; scripts also work with later versions.`,
     endsWhenInterrupted: true,
     json:
-      "tiers: tier, firstSeed, seeds, twice, failed, events, virtualMs, ms, seedsPerMinute, counts, coverage, hash, failures (seed, violation, command, script)",
+      "suites: suite, firstSeed, seeds, twice, failed, events, virtualMs, ms, seedsPerMinute, counts, coverage, hash, failures (seed, violation, command, script)",
     flags: {
-      "tier": {
+      "suite": {
         type: "choice",
         choices: [
           "raft",
@@ -92,7 +92,7 @@ Seeds are only valid for the same version; scripts also work with later versions
       },
       "seed": { type: "integer", short: "s", value: "N", min: 0, help: "replay this seed" },
       "seeds": { type: "string", value: "A-B", help: "range of seeds; a single number N means 1 to N" },
-      "for": { type: "duration", help: "total time, divided among the tiers; uses new seeds unless --seeds is given" },
+      "for": { type: "duration", help: "total time, divided among the suites; uses new seeds unless --seeds is given" },
       "script": { type: "string", value: "FILE", help: "replay the script in this file", completes: "file" },
       "stop-at-first": { type: "boolean", help: "stop at the first failing seed" },
       "shrink": { type: "boolean", help: "reduce failing runs to small scripts and write them to files" },
@@ -110,9 +110,9 @@ Seeds are only valid for the same version; scripts also work with later versions
     arguments: {},
     examples: [
       { command: "barnabas sim --seed 1742", does: "replay one run" },
-      { command: "barnabas sim --tier all --for 3m", does: "new seeds for all tiers" },
+      { command: "barnabas sim --suite all --for 3m", does: "new seeds for all suites" },
       {
-        command: "barnabas sim --tier storage --seeds 1-10000 --stop-at-first --shrink",
+        command: "barnabas sim --suite storage --seeds 1-10000 --stop-at-first --shrink",
         does: "search for a failure and write a script for it",
       },
       { command: "barnabas sim --script sim-storage-1742.json --trace", does: "replay a script and print its last events" },
@@ -125,23 +125,23 @@ Seeds are only valid for the same version; scripts also work with later versions
         fresh,
         context.host.readText,
       );
-      const names = what.kind === "plan" ? tiersNamed(tiers, what.plan.tier) : tiersNamed(tiers, flags.tier);
+      const names = what.kind === "plan" ? suitesNamed(suites, what.plan.suite) : suitesNamed(suites, flags.suite);
       if (flags.shrink) await checkDirectory(context, flags.out);
       const watch = await watchOf(context, flags.script);
-      const reports: TierReport[] = [];
+      const reports: SuiteReport[] = [];
       for (const name of names) {
-        const tier = await tiers[name]!();
-        const session = new Session(context, tier, flags, watch);
+        const suite = await suites[name]!();
+        const session = new Session(context, suite, flags, watch);
         if (what.kind === "plan") reports.push(await session.single(what.plan, what.why));
-        else if (what.kind === "seed") reports.push(await session.single(tier.plan(what.seed), null));
+        else if (what.kind === "seed") reports.push(await session.single(suite.plan(what.seed), null));
         else reports.push(await session.range(what.first, what.count, flags.for === null ? Infinity : flags.for / names.length));
       }
-      await context.out.result({ tiers: reports }, () => reports.map((report) => reportText(context.out, report)).join("\n"));
+      await context.out.result({ suites: reports }, () => reports.map((report) => reportText(context.out, report)).join("\n"));
       if (reports.some(({ failed }) => failed > 0)) throw new CommandFailed("", ExitCode.failed);
     },
   });
 
-export const simCommand: Command = simCommandOf(TIERS);
+export const simCommand: Command = simCommandOf(SUITES);
 
 async function watchOf({ host, io }: Context, script: string | null): Promise<RunMonitor> {
   const errors: unknown[] = [];
@@ -150,40 +150,40 @@ async function watchOf({ host, io }: Context, script: string | null): Promise<Ru
   return {
     turnEventLoop: () => nextTurn(io),
     takeRejections: () => errors.splice(0),
-    runStarted: (tier, plan) => stalls.begins(endlessText(tier, plan.seed, script)),
+    runStarted: (suite, plan) => stalls.begins(endlessText(suite, plan.seed, script)),
     runEnded: () => stalls.ends(),
   };
 }
 
-/** Runs the simulations of one tier (the part of the system under test, such as `broker` or `storage`), and reports the results. */
+/** Runs the simulations of one suite (the part of the system under test, such as `broker` or `storage`), and reports the results. */
 class Session {
   readonly #context: Context;
-  readonly #tier: Tier;
+  readonly #suite: Suite;
   readonly #flags: SimFlags;
   readonly #watch: RunMonitor;
 
-  constructor(context: Context, tier: Tier, flags: SimFlags, watch: RunMonitor) {
+  constructor(context: Context, suite: Suite, flags: SimFlags, watch: RunMonitor) {
     this.#context = context;
-    this.#tier = tier;
+    this.#suite = suite;
     this.#flags = flags;
     this.#watch = watch;
   }
 
-  get #name(): TierName {
-    return this.#tier.name;
+  get #name(): SuiteName {
+    return this.#suite.name;
   }
 
-  async single(plan: Plan, why: string | null): Promise<TierReport> {
+  async single(plan: Plan, why: string | null): Promise<SuiteReport> {
     const { io, out } = this.#context;
     const { trace } = this.#flags;
     if (why !== null) this.#introduce(plan, why);
     const startedAt = io.clock.mono();
-    const result: RunResult = await runPlan(this.#tier, plan, this.#watch, { twice: true, trace });
+    const result: RunResult = await runPlan(this.#suite, plan, this.#watch, { twice: true, trace });
     const ms = io.clock.mono() - startedAt;
     if (trace && !out.isJson) await out.data(result.lines.map((line) => `${line}\n`).join(""));
     const tally = new Tally();
     tally.add(plan, result, true);
-    return tierReport(this.#name, plan.seed, tally, ms, await this.#reported(tally.failures), result);
+    return suiteReport(this.#name, plan.seed, tally, ms, await this.#reported(tally.failures), result);
   }
 
   /**
@@ -191,11 +191,11 @@ class Session {
    * @throws {CommandFailed} if the script contains an unknown workload or fault.
    */
   #introduce(plan: Plan, why: string): void {
-    const { workloads, faults, knobs } = findUnknownNames(this.#tier, plan);
+    const { workloads, faults, knobs } = findUnknownNames(this.#suite, plan);
     const [word] = [...workloads.map((kind) => `workload "${kind}"`), ...faults.map((kind) => `fault "${kind}"`)];
     if (word !== undefined) {
       throw new CommandFailed(
-        `${this.#flags.script}: There is no ${word} in the tier ${this.#name}: the script comes from another version`,
+        `${this.#flags.script}: There is no ${word} in the suite ${this.#name}: the script comes from another version`,
       );
     }
     const { out } = this.#context;
@@ -203,12 +203,12 @@ class Session {
     if (knobs.length > 0) out.note(`Ignored knobs that this version does not have: ${knobs.join(", ")}`);
   }
 
-  async range(first: number, count: number, forMs: number): Promise<TierReport> {
+  async range(first: number, count: number, forMs: number): Promise<SuiteReport> {
     const { io, out, host, interrupted } = this.#context;
     out.note(`${this.#name}: seeds from ${first}`);
     const line = new SimLine(host, io.clock, out.isQuiet, this.#name, count, forMs);
     const startedAt = io.clock.mono();
-    const tally = await runSeeds(this.#tier, {
+    const tally = await runSeeds(this.#suite, {
       first,
       count,
       forMs,
@@ -221,7 +221,7 @@ class Session {
     });
     const ms = io.clock.mono() - startedAt;
     line.end();
-    return tierReport(this.#name, first, tally, ms, await this.#reported(tally.failures));
+    return suiteReport(this.#name, first, tally, ms, await this.#reported(tally.failures));
   }
 
   /**
@@ -249,7 +249,7 @@ class Session {
     const { out, io, interrupted } = this.#context;
     const startedAt = io.clock.mono();
     const shrunk = await shrink(plan, violation, {
-      run: async (smaller) => (await runPlan(this.#tier, smaller, this.#watch, { twice: needsTwoRuns(violation) })).violation,
+      run: async (smaller) => (await runPlan(this.#suite, smaller, this.#watch, { twice: needsTwoRuns(violation) })).violation,
       runsMax: this.#flags["shrink-runs"],
       isStopped: () => interrupted.aborted,
       onProgress: (step, { faults, horizonMs }, runs) =>

@@ -1,5 +1,5 @@
 /** Formats the results of simulated runs as JSON and as text. */
-import type { RunResult, Tally, TierName } from "../../sim/mod.ts";
+import type { RunResult, SuiteName, Tally } from "../../sim/mod.ts";
 import type { Output } from "../framework/output.ts";
 import { number } from "../framework/progress.ts";
 import { counted, durationText } from "../framework/values.ts";
@@ -13,8 +13,8 @@ export interface FailureReport {
   readonly script: string | null;
 }
 
-export interface TierReport {
-  readonly tier: TierName;
+export interface SuiteReport {
+  readonly suite: SuiteName;
   readonly firstSeed: number;
   readonly seeds: number;
   readonly twice: number;
@@ -31,27 +31,27 @@ export interface TierReport {
 }
 
 /** Returns the command that repeats a run. @param script file that was used instead of a seed, or null. */
-export const commandFor = (tier: TierName, seed: number, script: string | null): string =>
-  script === null ? `barnabas sim --tier ${tier} --seed ${seed}` : `barnabas sim --script ${script}`;
+export const commandFor = (suite: SuiteName, seed: number, script: string | null): string =>
+  script === null ? `barnabas sim --suite ${suite} --seed ${seed}` : `barnabas sim --script ${script}`;
 
 /**
  * Returns the message for a run that is stuck in an endless loop.
  * Keep the wording: scripts/night and tests/sim/planted search for it.
  */
-export const endlessText = (tier: TierName, seed: number, script: string | null): string =>
-  `Seed ${seed} does not end: the process is in an endless loop. Repeat with: ${commandFor(tier, seed, script)}`;
+export const endlessText = (suite: SuiteName, seed: number, script: string | null): string =>
+  `Seed ${seed} does not end: the process is in an endless loop. Repeat with: ${commandFor(suite, seed, script)}`;
 
-export function tierReport(
-  tier: TierName,
+export function suiteReport(
+  suite: SuiteName,
   firstSeed: number,
   tally: Tally,
   ms: number,
   failures: readonly FailureReport[],
   single?: RunResult,
-): TierReport {
+): SuiteReport {
   const { seeds, twice, failed, events, virtualMs, counts, coverage } = tally;
   return {
-    tier,
+    suite,
     firstSeed,
     seeds,
     twice,
@@ -67,13 +67,13 @@ export function tierReport(
   };
 }
 
-export function reportText(out: Output, { tier, firstSeed, seeds, ...sums }: TierReport): string {
+export function reportText(out: Output, { suite, firstSeed, seeds, ...sums }: SuiteReport): string {
   const { virtualMs, ms, hash, counts, coverage, failures } = sums;
   const pairs = (values: Readonly<Record<string, number>>): string =>
     Object.entries(values).map(([name, count]) => `${name} ${number(count)}`).join(", ");
   const seedsText = `${number(seeds)}, from ${firstSeed}: ${number(sums.seedsPerMinute)}/min; ${number(sums.twice)} of them twice`;
   return out.fields([
-    ["Tier", tier],
+    ["Suite", suite],
     hash === undefined ? ["Seeds", seedsText] : ["Seed", String(firstSeed)],
     ...hash === undefined ? [] : [["Hash", hash] as const],
     ["Events", number(sums.events)],

@@ -1,6 +1,6 @@
 /** Determines what `barnabas sim` runs: one seed, a range of seeds, new seeds for a given time, or a script. */
 import { CommandFailed, UsageError } from "../framework/exit.ts";
-import { parseScript, type Plan, ScriptRefused, type TierName, TIERS } from "../../sim/mod.ts";
+import { parseScript, type Plan, ScriptRefused, type SuiteName, SUITES } from "../../sim/mod.ts";
 
 export type SimulationRequest =
   | { readonly kind: "plan"; readonly plan: Plan; readonly why: string }
@@ -58,15 +58,15 @@ function range(text: string): { readonly first: number; readonly count: number }
   return { first, count: last - first + 1 };
 }
 
-export type TierLoaders = typeof TIERS;
+export type SuiteLoaders = typeof SUITES;
 
 /**
- * Returns the simulation tiers (such as `broker` or `storage`) that `name` selects: a single tier, or every tier for `all`.
- * @throws {CommandFailed} if the tier does not exist in this build.
+ * Returns the simulation suites (such as `broker` or `storage`) that `name` selects: a single suite, or every suite for `all`.
+ * @throws {CommandFailed} if the suite does not exist in this build.
  */
-export function tiersNamed(tiers: TierLoaders, name: string): readonly TierName[] {
-  const known = Object.keys(tiers) as readonly TierName[];
+export function suitesNamed(suites: SuiteLoaders, name: string): readonly SuiteName[] {
+  const known = Object.keys(suites) as readonly SuiteName[];
   const chosen = known.filter((one) => name === "all" || name === one);
-  if (chosen.length === 0) throw new CommandFailed(`Unknown tier "${name}": this build has ${known.join(", ") || "none"}`);
+  if (chosen.length === 0) throw new CommandFailed(`Unknown suite "${name}": this build has ${known.join(", ") || "none"}`);
   return chosen;
 }

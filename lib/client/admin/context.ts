@@ -6,7 +6,7 @@ import type { Cluster } from "../types.ts";
  * Fraction of the client's remaining time that is sent to the broker as `timeoutMs`. It is below 1 so that the broker times out first and
  * the client still receives the error response.
  */
-const BROKER_SHARE = 0.9;
+const BROKER_FRACTION = 0.9;
 
 export class AdminContext {
   readonly cluster: Cluster;
@@ -33,7 +33,7 @@ export class AdminContext {
 
   /** Returns the value for the `timeoutMs` field of a request. */
   brokerTimeoutMs(deadline: Deadline): number {
-    return Math.max(1, Math.floor((deadline.at - this.#io.clock.mono()) * BROKER_SHARE));
+    return Math.max(1, Math.floor((deadline.at - this.#io.clock.mono()) * BROKER_FRACTION));
   }
 
   /** Returns a deadline `budgetMs` from now, or `deadline` if that is earlier. */

@@ -9,7 +9,7 @@ import { requestToken } from "./token_endpoint.ts";
 import type { ClientCredentialsLogin, TokenLogin } from "./types.ts";
 
 /** Share of a token's lifetime after which a login gets a new token. Below the share after which a connection logs in again. */
-const RENEWAL_SHARE = 0.5;
+const RENEWAL_FRACTION = 0.5;
 
 export class ClientCredentials {
   readonly #io: Io;
@@ -85,7 +85,7 @@ export class ClientCredentials {
     const issued = this.#issued = {
       renewAt: Infinity,
       token: requestToken(this.#io, login, authorization, deadline).then(({ token, lifetimeMs }) => {
-        issued.renewAt = now + lifetimeMs * RENEWAL_SHARE;
+        issued.renewAt = now + lifetimeMs * RENEWAL_FRACTION;
         return token;
       }, (error) => {
         issued.renewAt = now;

@@ -13,7 +13,7 @@ import {
   type Refusal,
   refusalOfVoterChange,
   refused,
-  type Row,
+  type Result,
   VERSION_LEVELS,
   versionLevel,
 } from "../../state/mod.ts";
@@ -93,7 +93,7 @@ export class VoterChanges {
    * @throws {Overloaded}
    * @throws {DeadlineExceeded} The outcome is then unknown.
    */
-  async request(command: ChangeVoter, deadline: Deadline): Promise<readonly [Row<null>]> {
+  async request(command: ChangeVoter, deadline: Deadline): Promise<readonly [Result<null>]> {
     if (this.#requests >= REQUESTS_MAX) throw new Overloaded("changes of the voters", REQUESTS_MAX);
     this.#requests++;
     try {
@@ -103,7 +103,7 @@ export class VoterChanges {
     }
   }
 
-  async #request(command: ChangeVoter, deadline: Deadline): Promise<readonly [Row<null>]> {
+  async #request(command: ChangeVoter, deadline: Deadline): Promise<readonly [Result<null>]> {
     const { io: { clock }, driver, proposals } = this.#options;
     const raft = this.#raft;
     const { term } = raft;

@@ -9,8 +9,8 @@ import type { ProcessMeter } from "./process.ts";
 const CHECK_EVERY_MS = 20;
 const CHECK_EVERY_BYTES = 4 * 1024 * 1024;
 /** Fractions of the node's memory limit above which garbage is collected early, and above which that may always block the event loop. */
-const EARLY_SHARE = 5 / 16;
-const URGENT_SHARE = 3 / 4;
+const EARLY_FRACTION = 5 / 16;
+const URGENT_FRACTION = 3 / 4;
 /**
  * Amount by which memory use must grow after a forced garbage collection before another is forced. Prevents constant collections when the
  * live data alone exceeds the memory limit.
@@ -61,8 +61,8 @@ export class GarbageRelief implements MemoryRelief {
     this.#resident = resident;
     this.#clock = clock;
     this.#collect = collect;
-    this.#earlyBytes = this.#nextAtBytes = Math.min(softLimitBytes, limitBytes * EARLY_SHARE);
-    this.#urgentBytes = limitBytes * URGENT_SHARE;
+    this.#earlyBytes = this.#nextAtBytes = Math.min(softLimitBytes, limitBytes * EARLY_FRACTION);
+    this.#urgentBytes = limitBytes * URGENT_FRACTION;
   }
 
   /** Notes that the process works, and collects garbage if it uses too much memory. @param byteLength 0 for work that reads nothing. */

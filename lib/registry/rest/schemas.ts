@@ -47,7 +47,7 @@ async function listSchemas(request: RegistryRequest) {
       const texts = request.page(listedVersions(request, registry, subjects)).map((version) => {
         const text = JSON.stringify({ ...versionReply(version), aliases: aliases.get(version.subject) });
         length += text.length;
-        if (length <= memory.shareOf("registry") * LISTED_PART) return text;
+        if (length <= memory.budgetOf("registry") * LISTED_PART) return text;
         throw new RegistryError("invalid-request", 'The response would be too large: read it in parts, with "offset" and "limit"');
       });
       return textResponse(`[${texts.join()}]`);

@@ -2,7 +2,7 @@
 import { EARLIEST, LATEST, leaderOf, leaderOffsets, ledPartition, NODE_CALLER, readBatches, type Services } from "../../broker/mod.ts";
 import { type Deadline, stopIfBroken, unpooled } from "../../io/mod.ts";
 import { kafkaError, type KafkaErrorName, type NodeId, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
-import type { Row } from "../../state/mod.ts";
+import type { Result } from "../../state/mod.ts";
 import { RegistryError } from "../state/mod.ts";
 import type { Position, SchemaTopic } from "./schema_log.ts";
 
@@ -88,7 +88,7 @@ async function append(services: Services, { generation, offset }: Position, batc
 const generationOf = (topicId: string, leaderEpoch: number): string => `${topicId}/${leaderEpoch}`;
 const unavailable = (message: string) => new RegistryError("unavailable", message);
 
-function valueOf<T>(row: Row<T>): T {
+function valueOf<T>(row: Result<T>): T {
   if (!row.ok) throw unavailable(row.message);
   return row.value;
 }

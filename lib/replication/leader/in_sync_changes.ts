@@ -5,12 +5,20 @@
  */
 import { type Io, stopIfBroken } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import { type InSyncChange, isDoubtful, isMoving, mayElectPreferred, mayEndMove, type PartitionImage, type Row } from "../../state/mod.ts";
+import {
+  type InSyncChange,
+  isDoubtful,
+  isMoving,
+  mayElectPreferred,
+  mayEndMove,
+  type PartitionImage,
+  type Result,
+} from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import type { LocalPartition } from "../partition/partition.ts";
 
 export interface InSyncController {
-  change(changes: readonly InSyncChange[]): Promise<readonly Row<PartitionImage>[]>;
+  change(changes: readonly InSyncChange[]): Promise<readonly Result<PartitionImage>[]>;
   /** Returns whether a broker is registered and not fenced. Other brokers cannot be in sync. */
   isActive(broker: NodeId): boolean;
   /** Duration of a read lease: how long the previous leader may still serve consumers after a leader change. */

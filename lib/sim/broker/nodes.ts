@@ -58,13 +58,13 @@ export class Nodes {
   /** The disk that was erased, and the ids of the records that were durable on it at that moment. Null if no disk was lost. */
   #lost: { readonly disk: PageCacheDisk; readonly recordIds: ReadonlySet<string> } | null = null;
 
-  constructor(world: World, network: Network, { tier, nodes, knobs, workloads }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
+  constructor(world: World, network: Network, { suite, nodes, knobs, workloads }: Plan, { hasAdminApi, onStarted }: NodesOptions) {
     this.#world = world;
-    this.#isBeyondPromise = tier === "operator";
+    this.#isBeyondPromise = suite === "operator";
     this.#damage = new FileDamage(world);
     const founders = knobs[FOUNDERS] ?? nodes;
-    // The producers of the tier `handover` use `acks=1`.
-    this.#copiesMin = founders === 1 || tier === "handover" || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
+    // The producers of the suite `handover` use `acks=1`.
+    this.#copiesMin = founders === 1 || suite === "handover" || allowsSingleCopy(workloads) ? 1 : COPIES_MIN;
     this.#mayExit = !workloads.some(({ kind }) => kind === steadyThroughStalls.kind);
     this.#nodes = Array.from({ length: nodes }, (_, at) => {
       const name = nodeName(at + 1);
@@ -163,7 +163,7 @@ export class Nodes {
    */
   replaceDisk(fault: ReplacementFault, recordIds: readonly string[], horizonMs: number): void {
     const { supervised, disk } = this.#nodes[fault.node - 1]!;
-    // The workload of the tier `operator` needs its topic, which an earlier copy could make the cluster forget.
+    // The workload of the suite `operator` needs its topic, which an earlier copy could make the cluster forget.
     if (this.#isBeyondPromise && recordIds.length === 0) return;
     const copy = fault.kind === "oldCopy" ? disk.copyFiles() : null;
     const copiedRaft = raftStateOf(supervised.running);

@@ -111,12 +111,12 @@ export class BrokerRun {
 
   /** True if the run has unclean elections. A record may then be acknowledged with one copy, and be lost later. */
   get #isUnclean(): boolean {
-    return this.#plan.tier === "unclean" || this.#mayFork;
+    return this.#plan.suite === "unclean" || this.#mayFork;
   }
 
   /** True if the metadata may go back and continue differently. The nodes must then agree only after the faults. */
   get #mayFork(): boolean {
-    return this.#plan.tier === "operator";
+    return this.#plan.suite === "operator";
   }
 
   get #hasDrift(): boolean {
@@ -146,8 +146,8 @@ export class BrokerRun {
   }
 
   #runToEnd(): void {
-    const { tier, horizonMs, faults } = this.#plan;
-    const waitsForRecovery = ({ kind }: Fault) => tier === "failover" || tier === "handover" && (kind === "stop" || kind === "diskFull");
+    const { suite, horizonMs, faults } = this.#plan;
+    const waitsForRecovery = ({ kind }: Fault) => suite === "failover" || suite === "handover" && (kind === "stop" || kind === "diskFull");
     injectOneAtATime(this.#world, faults.filter(waitsForRecovery), () => this.#hasRecovered, (fault) => this.#apply(fault));
     for (const fault of faults) {
       if (!waitsForRecovery(fault)) this.#world.after(fault.at, `fault.${fault.kind}`, null, () => this.#apply(fault));
@@ -195,7 +195,7 @@ export class BrokerRun {
     else if (fault.kind === "damage") this.#nodes.damage(fault);
     else if (isReplacement(fault) && this.#plan.nodes > 1) this.#nodes.replaceDisk(fault, this.#recordIds, this.#plan.horizonMs);
     else if (fault.kind === "leaderCut" || isReplacement(fault)) {
-      throw new Error(`This tier does not support the fault "${fault.kind}"`);
+      throw new Error(`This suite does not support the fault "${fault.kind}"`);
     } else this.#nodes.apply(fault, () => this.#world.now > this.#plan.horizonMs);
   }
 
@@ -231,7 +231,7 @@ export class BrokerRun {
   #finish(reader: string): void {
     const all = this.#workloads.map(({ workload, context }) => this.#started(workload.finish(context, reader)));
     this.#until(`Reading everything (${reader})`, FINAL_READ_MS_MAX, () => all.every(({ isDone }) => isDone));
-    // The workload of this tier has now ended all transactions.
+    // The workload of this suite has now ended all transactions.
     if (this.#isUnclean) this.#compareNodes("read_committed");
   }
 

@@ -5,7 +5,7 @@
 import type { Bucket, BucketStatus } from "../../bucket/mod.ts";
 import { openAdmin } from "../../client/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
-import { hasTieredPartitions, type Row } from "../../state/mod.ts";
+import { hasTieredPartitions, type Result } from "../../state/mod.ts";
 import type { Draws } from "../random.ts";
 import { unlessFailed } from "../transfer/source_changes.ts";
 import type { Client } from "../workloads/client.ts";
@@ -32,7 +32,7 @@ export interface Steps {
   pass(ms: number): void;
   until(what: string, isDone: () => boolean): void;
   run(site: Site, what: string, body: (client: Client) => Promise<unknown>): void;
-  call<T>(site: Site, what: string, call: (bucket: Bucket, deadline: Deadline) => Promise<Row<T>>): T;
+  call<T>(site: Site, what: string, call: (bucket: Bucket, deadline: Deadline) => Promise<Result<T>>): T;
 }
 
 /** Call this while the site has neither faults nor clients. Returns when the bucket is complete again. */

@@ -1,5 +1,5 @@
 /**
- * One run of the tier `bucket` or `tiering`:
+ * One run of the suite `bucket` or `tiering`:
  * 1. A cluster works while it and the store have faults.
  * 2. In half of the runs the faults end, and the bucket must become complete, clean and idle.
  * 3. The cluster is destroyed, or keeps running and must be fenced. A new cluster restores the bucket, and is compared with the old one.
@@ -8,7 +8,7 @@
 import { type Bucket, type BucketStatus, CLOCK_ERROR_MS } from "../../bucket/mod.ts";
 import { KafkaError, openProducer } from "../../client/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
-import type { Row } from "../../state/mod.ts";
+import type { Result } from "../../state/mod.ts";
 import { BUCKET_MODE, BUCKET_MODES, BUCKET_URL, FOUNDERS } from "../broker/knobs.ts";
 import { nodeName } from "../broker/names.ts";
 import { keepTrace } from "../broker/run.ts";
@@ -93,7 +93,7 @@ export class BucketRun {
     return this.#is("damages") || this.#is("salvages");
   }
   get #hasTiers(): boolean {
-    return this.#plan.tier === "tiering";
+    return this.#plan.suite === "tiering";
   }
   /** Whether a clock may go back so far that the deletions before that count as losses. */
   get #isClockSetBack(): boolean {
@@ -507,7 +507,7 @@ export class BucketRun {
   }
 
   /** Repeats an operation of the bucket until it succeeds. */
-  #call<T>(site: Site, what: string, call: (bucket: Bucket, deadline: Deadline) => Promise<Row<T>>): T {
+  #call<T>(site: Site, what: string, call: (bucket: Bucket, deadline: Deadline) => Promise<Result<T>>): T {
     let reason = "";
     return this.#run(site, `The operation ${what}`, async (client) => {
       for (;; await client.sleep(POLL_MS)) {

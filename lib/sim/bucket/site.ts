@@ -22,7 +22,7 @@ const SAMPLE_MS = 50;
 
 export type Shared = Pick<WorkloadContext, "world" | "count" | "nextRecordId">;
 
-/** Faults of the cluster tier that do not happen here. A drifting clock makes the age of the copy wrong. The other one concerns clients. */
+/** Faults of the cluster suite that do not happen here. A drifting clock makes the age of the copy wrong. The other one concerns clients. */
 const LEFT_OUT: ReadonlySet<Fault["kind"]> = new Set(["drift", "clientPause"]);
 export const DISK_LOSSES = ["newDisk", "damage", ...FORGETFUL_DISKS] as const;
 const NEED_OTHERS: ReadonlySet<Fault["kind"]> = new Set([...DISK_LOSSES, "wrongClock"]);

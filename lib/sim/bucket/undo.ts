@@ -2,7 +2,7 @@
 import type { Bucket } from "../../bucket/mod.ts";
 import { type AdminApi, openAdmin, openProducer } from "../../client/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
-import type { Row } from "../../state/mod.ts";
+import type { Result } from "../../state/mod.ts";
 import { valueOf } from "../transfer/content.ts";
 import { unlessFailed } from "../transfer/source_changes.ts";
 import type { Client } from "../workloads/client.ts";
@@ -26,7 +26,11 @@ export interface Undo {
 }
 
 /** Calls the bucket of a random node. Returns null if the node does not answer. */
-export function ask<T>(client: Client, site: Site, call: (bucket: Bucket, deadline: Deadline) => Promise<Row<T>>): Promise<Row<T> | null> {
+export function ask<T>(
+  client: Client,
+  site: Site,
+  call: (bucket: Bucket, deadline: Deadline) => Promise<Result<T>>,
+): Promise<Result<T> | null> {
   const { running } = site.nodes;
   if (running.length === 0) return client.sleep(POLL_MS).then(() => null);
   const { bucket, services: { io } } = client.draws.pick(running);

@@ -1,4 +1,4 @@
-/** Removals of nodes and automatic balancing in the tier `elastic`: their part of the plan, their injection, and the check that they end. */
+/** Removals of nodes and automatic balancing in the suite `elastic`: their part of the plan, their injection, and the check that they end. */
 import { stopIfBroken } from "../../io/mod.ts";
 import type { RunningNode } from "../../node/mod.ts";
 import { planMoves, targetReplicas } from "../../state/mod.ts";

@@ -14,9 +14,9 @@ class ConnectionLost extends Error {
 }
 
 /** Share of sockets that get an `onDrain` call although they were never full, as happens with real sockets. */
-const SPURIOUS_DRAIN_SHARE = 0.02;
+const SPURIOUS_DRAIN_FRACTION = 0.02;
 /** Share of paused sockets that still get one more chunk. This happens with real sockets if the event loop had already read the chunk. */
-const LATE_CHUNK_SHARE = 0.2;
+const LATE_CHUNK_FRACTION = 0.2;
 
 export class End implements Socket, Sender, Receiver {
   readonly id: number;
@@ -61,7 +61,7 @@ export class End implements Socket, Sender, Receiver {
     this.#handler = accept(this);
     if (this.#isClosed) return this.#handler.onClose(this.#error);
     this.#in.wake();
-    if (this.#draws.chance(SPURIOUS_DRAIN_SHARE)) {
+    if (this.#draws.chance(SPURIOUS_DRAIN_FRACTION)) {
       this.#world.after(this.#draws.between(0, 1), "net.drain", this.owner, () => this.onWritable());
     }
   }
@@ -75,7 +75,7 @@ export class End implements Socket, Sender, Receiver {
   pause(): void {
     if (this.#isClosed || this.#isPaused) return;
     this.#isPaused = true;
-    this.#hasLateChunk = this.#in.hasArrived && this.#draws.chance(LATE_CHUNK_SHARE);
+    this.#hasLateChunk = this.#in.hasArrived && this.#draws.chance(LATE_CHUNK_FRACTION);
   }
 
   resume(): void {

@@ -25,7 +25,7 @@ import type { SimNet } from "./types.ts";
 /** Number of connection attempts before the operating system gives up. */
 const SYN_TRIES = 7;
 /** Share of connections that break during a long network cut (over `FORGETTING_CUT_MS`), as if a firewall had forgotten them. */
-const FORGOTTEN_SHARE = 0.1;
+const FORGOTTEN_FRACTION = 0.1;
 /** The largest packet that passes during the fault `dropLarge`. */
 const SMALL_PACKET_BYTES_MAX = 1_400;
 /** Addresses with which a machine connects to itself. */
@@ -311,7 +311,7 @@ export class Network implements SimNet {
       if (heals !== this.#heals) return;
       const draws = this.#world.draws("net/forgotten");
       const isBetween = (a: string, b: string): boolean => (a === from && b === to) || (a === to && b === from);
-      this.#reset(({ hosts: [a, b] }) => isBetween(a, b) && draws.chance(FORGOTTEN_SHARE));
+      this.#reset(({ hosts: [a, b] }) => isBetween(a, b) && draws.chance(FORGOTTEN_FRACTION));
     });
   }
 

@@ -75,7 +75,7 @@ export class Links implements RaftNetwork, NodeIsolation {
   }
 
   apply(fault: NetFault): void {
-    if (fault.kind !== "cut") throw new Error(`This tier does not support the fault "${fault.kind}"`);
+    if (fault.kind !== "cut") throw new Error(`This suite does not support the fault "${fault.kind}"`);
     const link = this.#links[numberOf(fault.from) * 16 + numberOf(fault.to)];
     if (link !== undefined) link.cutUntil = Math.max(link.cutUntil, this.#world.now + fault.forMs);
   }

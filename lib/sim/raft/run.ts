@@ -51,7 +51,7 @@ class Run {
     this.#oracles = new Oracles(world, knobs.world.flap, stateMachine.stateOf);
     this.#chaos = world.draws("chaos");
     const voters = Array.from({ length: plan.nodes }, (_, at) => nodeId(at + 1));
-    this.#network = plan.tier === "peers" ? new PeerConnections(world, voters, knobs) : new Links(world, knobs.world);
+    this.#network = plan.suite === "peers" ? new PeerConnections(world, voters, knobs) : new Links(world, knobs.world);
     const context: ClusterContext = { world, voters, knobs, network: this.#network, oracles: this.#oracles };
     this.#members = voters.map((id) => stateMachine.member(id, context));
     this.#oracles.watch(this.#members);
@@ -114,7 +114,7 @@ class Run {
       case "diskFull":
         return machine.disk.apply(fault);
       default:
-        throw new Error(`This tier does not support the fault "${fault.kind}"`);
+        throw new Error(`This suite does not support the fault "${fault.kind}"`);
     }
   };
 

@@ -7,17 +7,17 @@ import { Draws } from "../random.ts";
 
 const HORIZON_MS = 20_000;
 /** Share of runs with five nodes instead of three. They take twice as long and find fewer bugs, but some bugs need five nodes. */
-const FIVE_VOTERS_SHARE = 0.35;
-const ROLLING_SHARE = 0.3;
-const LEADER_CUTS_SHARE = 0.2;
-const NEW_DISKS_SHARE = 0.2;
+const FIVE_VOTERS_FRACTION = 0.35;
+const ROLLING_FRACTION = 0.3;
+const LEADER_CUTS_FRACTION = 0.2;
+const NEW_DISKS_FRACTION = 0.2;
 /** Share of runs in which all faults hit the same node. These runs check that the healthy nodes keep their leader. */
-const FLAP_SHARE = 0.05;
+const FLAP_FRACTION = 0.05;
 
 export function planRaft(seed: number): Plan {
   const draws = new Draws(seed, "plan");
-  const nodes = draws.chance(FIVE_VOTERS_SHARE) ? 5 : 3;
-  return draws.chance(FLAP_SHARE) ? flapping(draws, seed, nodes) : anything(draws, seed, nodes);
+  const nodes = draws.chance(FIVE_VOTERS_FRACTION) ? 5 : 3;
+  return draws.chance(FLAP_FRACTION) ? flapping(draws, seed, nodes) : anything(draws, seed, nodes);
 }
 
 function anything(draws: Draws, seed: number, nodes: number): Plan {
@@ -56,7 +56,7 @@ function anything(draws: Draws, seed: number, nodes: number): Plan {
   often(0.1, [1_000, 8_000], (at) => faults.push({ kind: "diskFull", at, node: node(), forMs: forMs(3_000) }));
   often(0.2, [1_000, 8_000], (at) => faults.push({ kind: "diskSlow", at, node: node(), forMs: forMs(5_000), factor: 20 }));
   often(0.4, [500, 8_000], (at) => faults.push({ kind: "drift", at, node: node(), forMs: forMs(20_000), rate: draws.between(0.99, 1.01) }));
-  if (draws.chance(ROLLING_SHARE)) faults.push(...rolling(draws, nodes, knobs["electionMaxMs"]!));
+  if (draws.chance(ROLLING_FRACTION)) faults.push(...rolling(draws, nodes, knobs["electionMaxMs"]!));
   faults.push(...newDisks(new Draws(seed, "plan/newDisks"), nodes, knobs["strayMs"] ?? 0));
   faults.push(...leaderCuts(new Draws(seed, "plan/leaderCuts"), knobs["electionMinMs"]!));
   return plan(draws, seed, nodes, knobs, faults);
@@ -64,7 +64,7 @@ function anything(draws: Draws, seed: number, nodes: number): Plan {
 
 /** Returns faults that replace a node's disk with an empty one. The node stays down until its earlier messages have left the network. */
 function newDisks(draws: Draws, nodes: number, strayMs: number): Fault[] {
-  if (!draws.chance(NEW_DISKS_SHARE)) return [];
+  if (!draws.chance(NEW_DISKS_FRACTION)) return [];
   const faults: Fault[] = [];
   for (let at = draws.between(500, 3_000); at < HORIZON_MS; at += draws.between(1_000, 6_000)) {
     faults.push({ kind: "newDisk", at: Math.ceil(at), node: 1 + draws.below(nodes), forMs: 1_000 + strayMs });
@@ -74,7 +74,7 @@ function newDisks(draws: Draws, nodes: number, strayMs: number): Fault[] {
 
 /** Returns faults that disconnect every leader soon after its election. */
 function leaderCuts(draws: Draws, electionMinMs: number): Fault[] {
-  if (!draws.chance(LEADER_CUTS_SHARE)) return [];
+  if (!draws.chance(LEADER_CUTS_FRACTION)) return [];
   const faults: Fault[] = [];
   const messagesMax = draws.pick([3, 6, 12, 24]);
   for (let at = draws.float() * 2 * electionMinMs; at < HORIZON_MS; at += electionMinMs) {
@@ -124,7 +124,7 @@ function plan(draws: Draws, seed: number, nodes: number, knobs: Plan["knobs"], f
   // With several proposals at once, a message contains several entries, and the logs of two nodes can differ in more than one entry.
   const burst = draws.chance(0.5) ? 1 : 2 + draws.below(5);
   const workload = { kind: "propose", clients: 1, operations: 200, knobs: { gapMs: gapMs * (1 + burst) / 2, burst } };
-  return { tier: "raft", seed, horizonMs: HORIZON_MS, nodes, knobs, workloads: [workload], faults };
+  return { suite: "raft", seed, horizonMs: HORIZON_MS, nodes, knobs, workloads: [workload], faults };
 }
 
 /** Returns random network and disk delays, and Raft timeouts. Some runs scale the Raft timeouts down to get more elections. */

@@ -39,7 +39,7 @@ function withTransactions(plan: Plan, draws: Draws): Plan {
 
 function plainPlanOf(seed: number): Plan {
   return {
-    tier: "storage",
+    suite: "storage",
     seed,
     horizonMs: HORIZON_MS,
     nodes: 1,

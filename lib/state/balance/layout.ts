@@ -12,9 +12,9 @@ const STEP_WORK = 5_000;
 const SMALL_BYTES = 16 << 20;
 const SMALL_COPY = 1 / 8;
 /** A move leaves this share of a disk free, or as many bytes as the broker stores if that is less. */
-const RESERVE_SHARE = 0.15;
+const RESERVE_FRACTION = 0.15;
 /** A move leaves at least the smaller of these free. They are twice the defaults at which a broker rejects writes. */
-const FLOOR_SHARE = 0.1;
+const FLOOR_FRACTION = 0.1;
 const FLOOR_BYTES = 2 ** 31;
 
 export interface TopicLayout {
@@ -126,8 +126,8 @@ export class Layout {
   /** Returns whether the disk of a broker keeps its reserve with a replica of this partition. Replicas that move away free no space yet. */
   hasRoom(id: NodeId, { bytes }: Placed): boolean {
     const { totalBytes, freeBytes } = this.input.disks.get(id)!;
-    const floor = Math.max(Math.min(totalBytes * FLOOR_SHARE, FLOOR_BYTES), this.input.freeBytesMin * 2);
-    const reserve = Math.max(floor, Math.min(totalBytes * RESERVE_SHARE, this.bytes.of(id) + bytes));
+    const floor = Math.max(Math.min(totalBytes * FLOOR_FRACTION, FLOOR_BYTES), this.input.freeBytesMin * 2);
+    const reserve = Math.max(floor, Math.min(totalBytes * RESERVE_FRACTION, this.bytes.of(id) + bytes));
     const hasRoom = freeBytes - this.#incomingBytes.of(id) - bytes >= reserve;
     this.lacksRoom ||= !hasRoom;
     return hasRoom;

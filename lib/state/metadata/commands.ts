@@ -5,7 +5,7 @@ import type { AccessRecord } from "../access/types.ts";
 import type { BucketImage, ConfigResourceType, EndpointImage, NodeImage, PartitionImage, TopicImage, TopicRestore } from "./image.ts";
 
 /** Result for one item of a request: a value or an error. */
-export type Row<T> = { readonly ok: true; readonly value: T } | Refusal;
+export type Result<T> = { readonly ok: true; readonly value: T } | Refusal;
 
 export interface Refusal {
   readonly ok: false;
@@ -167,7 +167,7 @@ export interface Reassignment extends PartitionKey {
 }
 
 export interface Election extends PartitionKey {
-  readonly row: Row<PartitionImage>;
+  readonly row: Result<PartitionImage>;
 }
 
 export type MetadataCommand = Command & {
@@ -226,10 +226,10 @@ type Command =
 export interface MetadataReplies {
   /** The cluster id. An existing cluster keeps its id. */
   createCluster: Uuid;
-  createNodeList: readonly [Row<null>];
-  joinNode: readonly [Row<NodeId>];
-  updateNode: readonly [Row<null>];
-  removeNode: readonly [Row<null>];
+  createNodeList: readonly [Result<null>];
+  joinNode: readonly [Result<NodeId>];
+  updateNode: readonly [Result<null>];
+  removeNode: readonly [Result<null>];
   /** The new broker epoch. */
   registerBroker: number;
   fenceBrokers: null;
@@ -237,21 +237,21 @@ export interface MetadataReplies {
   handOverPartitions: null;
   /** The names of the first partitions as text, or null if there are none. */
   findOnlyCopies: string | null;
-  changeInSync: readonly Row<PartitionImage>[];
+  changeInSync: readonly Result<PartitionImage>[];
   electLeaders: readonly Election[];
-  reassignPartitions: readonly Row<PartitionImage>[];
-  setLeaving: readonly [Row<null>];
-  pinTopic: readonly [Row<null>];
-  createTopics: readonly Row<TopicImage>[];
-  deleteTopics: readonly Row<TopicImage>[];
-  createPartitions: readonly Row<TopicImage>[];
-  changeConfigs: readonly Row<null>[];
-  changeAccess: readonly [Row<null>];
+  reassignPartitions: readonly Result<PartitionImage>[];
+  setLeaving: readonly [Result<null>];
+  pinTopic: readonly [Result<null>];
+  createTopics: readonly Result<TopicImage>[];
+  deleteTopics: readonly Result<TopicImage>[];
+  createPartitions: readonly Result<TopicImage>[];
+  changeConfigs: readonly Result<null>[];
+  changeAccess: readonly [Result<null>];
   /** The first id of the reserved block. */
   reserveProducerIds: ProducerId;
   setFeature: null;
   raiseVersionLevel: null;
-  changeVoter: readonly [Row<null>];
+  changeVoter: readonly [Result<null>];
   changeBucket: null;
   finishRestoreStep: null;
   changeTiers: null;
@@ -262,5 +262,5 @@ export interface MetadataReplies {
 
 export type MetadataReply = MetadataReplies[MetadataCommand["kind"]];
 
-export const done = <T>(value: T): Row<T> => ({ ok: true, value });
+export const done = <T>(value: T): Result<T> => ({ ok: true, value });
 export const refused = (error: KafkaErrorName, message: string): Refusal => ({ ok: false, error, message });

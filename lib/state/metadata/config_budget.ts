@@ -4,7 +4,7 @@
  *   of the request is no bound: appending one item to a list writes the whole list.
  * - In total. A node cannot receive a snapshot of more than 1 GiB.
  */
-import { refused, type Row } from "./commands.ts";
+import { refused, type Result } from "./commands.ts";
 
 const CONFIG_BYTES_PER_REQUEST_MAX = 32 * 1024 * 1024;
 const CONFIG_BYTES_MAX = 256 * 1024 * 1024;
@@ -34,7 +34,7 @@ export class ConfigBudget {
    * Counts the settings that the request writes for a resource. Returns an error that begins with `cannot` if they exceed a limit.
    * @param addedBytes change of the total size. If it is 0 or negative, the total may be above its limit.
    */
-  take(cannot: string, name: string, written: Configs, addedBytes: number): Row<never> | null {
+  take(cannot: string, name: string, written: Configs, addedBytes: number): Result<never> | null {
     const writtenBytes = this.#writtenBytes + bytesOf(name, written);
     if (writtenBytes > CONFIG_BYTES_PER_REQUEST_MAX) {
       const why = `a request can write at most ${CONFIG_BYTES_PER_REQUEST_MAX} bytes of settings, use several requests`;

@@ -2,7 +2,7 @@
 import { type AccessState, isRemoval, keyOf } from "../access/state.ts";
 import type { AccessRecord } from "../access/types.ts";
 import type { Decision } from "../machine.ts";
-import { done, refused, type Row } from "./commands.ts";
+import { done, refused, type Result } from "./commands.ts";
 
 /** Maximum number of ACLs, credentials and quota values together. */
 const ENTRIES_MAX = 100_000;
@@ -12,7 +12,7 @@ const CHANGES_MAX = 10_000;
 const KEY_CHARACTERS_MAX = 2_048;
 
 /** Accepts all changes or none. If they create the first user and the cluster has had one, changes nothing and succeeds. */
-export function changeAccess(state: AccessState, changes: readonly AccessRecord[]): Decision<AccessRecord, readonly [Row<null>]> {
+export function changeAccess(state: AccessState, changes: readonly AccessRecord[]): Decision<AccessRecord, readonly [Result<null>]> {
   if (state.hasFirstUser && changes.some(({ type }) => type === "firstUserCreated")) return { records: [], reply: [done(null)] };
   const problem = limitProblem(state, changes);
   return problem === null ? { records: changes, reply: [done(null)] } : { records: [], reply: [refused("POLICY_VIOLATION", problem)] };

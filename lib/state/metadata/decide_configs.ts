@@ -2,7 +2,7 @@
 import { MIN_IN_SYNC_CONFIG } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import { withoutEligible } from "./nodes/decide_brokers.ts";
-import { type ConfigOperation, type ConfigsToChange, done, refused, type Row } from "./commands.ts";
+import { type ConfigOperation, type ConfigsToChange, done, refused, type Result } from "./commands.ts";
 import { ConfigBudget, configBytesOf } from "./config_budget.ts";
 import { QUORUM_SIZE_CONFIG } from "./nodes/decide_voters.ts";
 import { protectedConfigsProblem } from "./protected_topics.ts";
@@ -22,12 +22,12 @@ export function changeConfigs(
   state: MetadataState,
   requests: readonly ConfigsToChange[],
   rules: MetadataRules,
-): Decision<MetadataRecord, readonly Row<null>[]> {
+): Decision<MetadataRecord, readonly Result<null>[]> {
   const records: MetadataRecord[] = [];
   const seen = new Set<string>();
   const budget = new ConfigBudget(state.configBytes);
   let resources = state.configured("group").length + state.configured("client-metrics").length;
-  const rows = requests.map((request): Row<null> => {
+  const rows = requests.map((request): Result<null> => {
     const key = `${request.type} ${request.name}`;
     if (seen.has(key)) return refused("INVALID_REQUEST", `${cannot(request)}: the request names it more than once`);
     seen.add(key);
@@ -75,7 +75,7 @@ const badSetting = ({ type }: ConfigsToChange) => type === "topic" || type === "
 
 const cannot = (request: ConfigsToChange): string => `Cannot change the settings of ${request.type} "${request.name}"`;
 
-function resourceRefusal(state: MetadataState, request: ConfigsToChange): Row<never> | null {
+function resourceRefusal(state: MetadataState, request: ConfigsToChange): Result<never> | null {
   const problem = request.type === "topic" ? topicNameProblem(request.name) : null;
   if (problem !== null) return refused("INVALID_TOPIC_EXCEPTION", problem);
   if (request.type === "topic" && !state.topics.has(request.name)) {
@@ -91,7 +91,7 @@ function resourceRefusal(state: MetadataState, request: ConfigsToChange): Row<ne
 }
 
 /** Returns all overrides of the resource after the request. */
-function configsAfter(state: MetadataState, request: ConfigsToChange, rules: MetadataRules): Row<ReadonlyMap<string, string>> {
+function configsAfter(state: MetadataState, request: ConfigsToChange, rules: MetadataRules): Result<ReadonlyMap<string, string>> {
   const before = state.configs(request.type, request.name);
   const after = new Map(request.replaceAll ? [] : before);
   const named = new Set<string>();
@@ -121,7 +121,7 @@ function valueAfter(
   request: ConfigsToChange,
   { name, operation, value }: ConfigOperation,
   rules: MetadataRules,
-): Row<string | null> {
+): Result<string | null> {
   if (operation === "delete") return done(null);
   if (value === null) return refused("INVALID_REQUEST", `${cannot(request)}: "${name}" has no value`);
   // The controller and the leader of each partition must use the same minimum. Kafka refuses this change too (KIP-966).

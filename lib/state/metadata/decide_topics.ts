@@ -2,7 +2,7 @@
 import { type NodeId, nodeId, SCHEMAS_TOPIC, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision } from "../machine.ts";
 import { isActive } from "./nodes/decide_brokers.ts";
-import { done, type PartitionsToAdd, refused, type Row, type TopicKey, type TopicToCreate } from "./commands.ts";
+import { done, type PartitionsToAdd, refused, type Result, type TopicKey, type TopicToCreate } from "./commands.ts";
 import { ConfigBudget, configBytesOf } from "./config_budget.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
 import { pinRecords } from "./partitions/pins.ts";
@@ -14,8 +14,8 @@ import { type MetadataRules, minInSyncOf, PARTITIONS_PER_REQUEST_MAX } from "./r
 import type { MetadataState } from "./state.ts";
 import { growsWithCluster, isInternalTopic, RESERVED_TOPIC, topicNameProblem } from "./topic_name.ts";
 
-type Rows = Decision<MetadataRecord, readonly Row<TopicImage>[]>;
-type Placed = Row<readonly PartitionImage[]>;
+type Rows = Decision<MetadataRecord, readonly Result<TopicImage>[]>;
+type Placed = Result<readonly PartitionImage[]>;
 
 export function createTopics(
   state: MetadataState,
@@ -29,7 +29,7 @@ export function createTopics(
   // Returns whether the first attempt of a repeated request has created the topic, and the topic was deleted since. It must not be created
   // again, because brokers delete the logs of this topic id.
   const wasDeleted = ({ topicId }: { readonly topicId: Uuid }) => state.deletedTopics.has(topicId);
-  const rows = topics.map((topic): Row<TopicImage> => {
+  const rows = topics.map((topic): Result<TopicImage> => {
     const present = state.topicById(topic.topicId);
     if (present !== null) return done(present); // An earlier attempt has created the topic.
     const isDeleted = wasDeleted(topic);
@@ -61,7 +61,7 @@ export function createTopics(
 }
 
 /** Returns the topic that a deletion names, or the error for a topic that does not exist. */
-export function topicToDelete(state: MetadataState, key: TopicKey): Row<TopicImage> {
+export function topicToDelete(state: MetadataState, key: TopicKey): Result<TopicImage> {
   const topic = "topicId" in key ? state.topicById(key.topicId) : state.topics.get(key.name) ?? null;
   if (topic !== null) return done(topic);
   return "topicId" in key
@@ -71,7 +71,7 @@ export function topicToDelete(state: MetadataState, key: TopicKey): Row<TopicIma
 
 export function deleteTopics(state: MetadataState, topics: readonly TopicKey[], isRetry = false): Rows {
   const deleted = new Set<string>();
-  const rows = topics.map((key): Row<TopicImage> => {
+  const rows = topics.map((key): Result<TopicImage> => {
     const byId = "topicId" in key;
     const found = topicToDelete(state, key);
     const isGone = !found.ok || !byId && key.knownId !== undefined && found.value.topicId !== key.knownId;
@@ -104,7 +104,7 @@ export function createPartitions(
 ): Rows {
   const planned = new PlannedTopics(state, rules);
   const records: MetadataRecord[] = [];
-  const rows = requests.map((request): Row<TopicImage> => {
+  const rows = requests.map((request): Result<TopicImage> => {
     const present = state.topics.get(request.topic);
     if (isRetry && present?.partitions.length === request.totalCount) return done(present);
     const added = partitionsToAdd(state, request, rules, planned);
@@ -174,14 +174,14 @@ class PlannedTopics {
     this.#folded.set(name.replaceAll(".", "_"), name);
     this.#added += partitions;
   }
-  nameRefusal(name: string): Row<never> | null {
+  nameRefusal(name: string): Result<never> | null {
     if (this.#names.has(name)) return refused("INVALID_REQUEST", `Cannot create "${name}": the request names it more than once`);
     const other = this.#folded.get(name.replaceAll(".", "_"));
     return other === undefined ? null : collision(name, other);
   }
 }
 
-function nameRefusal(state: MetadataState, name: string): Row<never> | null {
+function nameRefusal(state: MetadataState, name: string): Result<never> | null {
   const problem = topicNameProblem(name);
   if (problem !== null) return refused("INVALID_TOPIC_EXCEPTION", problem);
   if (name === RESERVED_TOPIC) return refused("INVALID_REQUEST", `Cannot create "${name}": the name is reserved for the metadata`);
@@ -190,13 +190,13 @@ function nameRefusal(state: MetadataState, name: string): Row<never> | null {
   return other === null ? null : collision(name, other);
 }
 
-const collision = (name: string, other: string): Row<never> =>
+const collision = (name: string, other: string): Result<never> =>
   refused(
     "INVALID_TOPIC_EXCEPTION",
     `Cannot create "${name}": it differs from "${other}" only in "." and "_", which collide in metric names`,
   );
 
-function initialConfigs(state: MetadataState, topic: TopicToCreate, rules: MetadataRules): Row<ReadonlyMap<string, string>> {
+function initialConfigs(state: MetadataState, topic: TopicToCreate, rules: MetadataRules): Result<ReadonlyMap<string, string>> {
   const cannot = `Cannot create "${topic.name}"`;
   const configs = new Map<string, string>(isProtectedTopic(topic.name) ? [["cleanup.policy", "compact"]] : []);
   for (const { name, value } of topic.configs) {
@@ -282,7 +282,7 @@ function assignmentProblem(state: MetadataState, replicas: readonly number[], re
   return null;
 }
 
-function limitRefusal(topic: string, total: number, added: number, planned: PlannedTopics, rules: MetadataRules): Row<never> | null {
+function limitRefusal(topic: string, total: number, added: number, planned: PlannedTopics, rules: MetadataRules): Result<never> | null {
   const cannot = `Cannot create ${added} partition(s) of "${topic}"`;
   if (topic === SCHEMAS_TOPIC && total > 1) return refused("INVALID_PARTITIONS", `${cannot}: the schema registry needs exactly one`);
   if (planned.added + added > planned.addedMax) {
@@ -304,7 +304,7 @@ function limitRefusal(topic: string, total: number, added: number, planned: Plan
 }
 
 /** Refuses if there are fewer than `factor` brokers, or if all are fenced. Fenced ones count, so that topics can be created during an outage. */
-function factorRefusal({ brokers }: Placement, factor: number, cannot: string): Row<never> | null {
+function factorRefusal({ brokers }: Placement, factor: number, cannot: string): Result<never> | null {
   const count = brokers.some(({ fenced }) => !fenced) ? brokers.length : 0;
   if (factor <= count) return null;
   return refused("INVALID_REPLICATION_FACTOR", `${cannot}: replication factor is ${factor}, the number of available brokers is ${count}`);

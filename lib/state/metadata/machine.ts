@@ -1,7 +1,7 @@
 /** The state machine of the cluster metadata. Handles metadata commands with Kafka's rules. Runs on the controller. */
 import { type NodeId, type ProducerId, producerId, ZERO_UUID } from "../../protocol/mod.ts";
 import type { Decision, Machine } from "../machine.ts";
-import { type MetadataCommand, type MetadataReplies, type MetadataReply, refused, type Row } from "./commands.ts";
+import { type MetadataCommand, type MetadataReplies, type MetadataReply, refused, type Result } from "./commands.ts";
 import { changeAccess } from "./decide_access.ts";
 import { fenceBrokers, registerBroker, unfenceBroker } from "./nodes/decide_brokers.ts";
 import { changeConfigs } from "./decide_configs.ts";
@@ -121,7 +121,7 @@ function replyToRetry(reply: MetadataReply): MetadataReply {
   return reply.map((item) => "row" in item ? { ...item, row: rowOfRetry(item.row) } : rowOfRetry<unknown>(item)) as MetadataReply;
 }
 
-function rowOfRetry<T>(row: Row<T>): Row<T> {
+function rowOfRetry<T>(row: Result<T>): Result<T> {
   // The topic id shows that the existing topic is not from an earlier attempt.
   if (row.ok || row.error === "TOPIC_ALREADY_EXISTS") return row;
   return refused("REQUEST_TIMED_OUT", `The outcome is unknown: the first attempt got no answer, and a retry was refused (${row.message})`);

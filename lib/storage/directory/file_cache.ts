@@ -16,7 +16,7 @@ const FILE_MS = 30_000;
  * Fraction of the available file descriptors that this cache may use (HAZARDS X1).
  * `OTHER_FILES` descriptors are reserved for the runtime and the WAL, and do not count as available.
  */
-const FILES_SHARE = 0.2;
+const FILES_FRACTION = 0.2;
 const OTHER_FILES = 40;
 const OPEN_FILES_MIN = 4;
 
@@ -35,7 +35,7 @@ export class FileCache {
   constructor(io: Io, openMax: number, log: StorageLog) {
     this.#io = io;
     this.#log = log;
-    const allowed = Math.floor(((io.net.socketsMax ?? Infinity) - OTHER_FILES) * FILES_SHARE);
+    const allowed = Math.floor(((io.net.socketsMax ?? Infinity) - OTHER_FILES) * FILES_FRACTION);
     this.#openMax = Math.min(openMax, Math.max(OPEN_FILES_MIN, allowed));
   }
 

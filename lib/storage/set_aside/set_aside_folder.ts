@@ -37,7 +37,7 @@ const TAILS_MAX = 10_000;
 /** Number of logs that are copied at the same time. Each needs about a megabyte of memory. */
 const COPIES_MAX = 8;
 /** Share of the free space that one file may take. */
-const SPACE_SHARE = { loss: 0.9, tail: 0.25 };
+const SPACE_FRACTION = { loss: 0.9, tail: 0.25 };
 const READ_BYTES = 512 * 1024;
 
 export interface SetAsideDependencies {
@@ -209,7 +209,7 @@ export class SetAsideFolder implements SetAside {
     const { disk, clock } = this.#io;
     const { freeBytes } = await disk.space(this.#dependencies.directory, this.#deadline());
     const bytes = log.bytesFrom(offset);
-    if (bytes > freeBytes * SPACE_SHARE[isLoss ? "loss" : "tail"]) {
+    if (bytes > freeBytes * SPACE_FRACTION[isLoss ? "loss" : "tail"]) {
       throw new DiskFull(`Cannot set aside ${bytes} bytes in "${this.#folder}": the disk is too full. Free some space`);
     }
     await this.#makeFolder();

@@ -14,7 +14,7 @@ export interface StallEvents {
 }
 
 /** Length of the grace period, as a fraction of `wal.sync.stall.ms`. See `#watch`. */
-const GRACE_SHARE = 0.2;
+const GRACE_FRACTION = 0.2;
 /** Maximum number of grace periods for one commit, so that an overloaded node still reports a stalled disk. */
 const GRACE_PERIODS_MAX = 5;
 /** A timer that fires more than this many milliseconds late shows that the event loop was blocked. */
@@ -80,12 +80,12 @@ export class StallDetector {
    * period, in which the event loop can notice a finished write. If the event loop is blocked again, another grace period follows.
    */
   #watch(startedAt: number): void {
-    const graceMs = this.#stalledMs * GRACE_SHARE;
+    const graceMs = this.#stalledMs * GRACE_FRACTION;
     this.#checkAt(startedAt + this.#stalledMs - graceMs, startedAt, () => this.#grantGrace(startedAt, GRACE_PERIODS_MAX));
   }
 
   #grantGrace(startedAt: number, periodsLeft: number): void {
-    const graceMs = this.#stalledMs * GRACE_SHARE;
+    const graceMs = this.#stalledMs * GRACE_FRACTION;
     const endsAt = this.#io.clock.mono() + graceMs;
     this.#checkAt(endsAt, startedAt, () => {
       const wasBlocked = this.#io.clock.mono() - endsAt > BLOCKED_MS;

@@ -57,16 +57,16 @@ export interface WalHost {
 /** Preallocation starts only once the first WAL file reaches this size, so that an idle node never writes 64 MiB of zeros. */
 const PREPARE_FROM_BYTES = 1024 * 1024;
 /** The next WAL file is made ready once the current file is this full. Doing so earlier would give crash recovery an extra file to read. */
-const READY_FROM_SHARE = 15 / 16;
+const READY_FROM_FRACTION = 15 / 16;
 
 /**
- * Producers are paused when the commit queue is `PAUSE_SHARE` full, and resumed when it drains to `RESUME_SHARE`.
+ * Producers are paused when the commit queue is `PAUSE_FRACTION` full, and resumed when it drains to `RESUME_FRACTION`.
  * The values match the default thresholds of the broker's request memory limit.
  */
-const PAUSE_SHARE = 3 / 4;
-const RESUME_SHARE = 1 / 2;
+const PAUSE_FRACTION = 3 / 4;
+const RESUME_FRACTION = 1 / 2;
 /** Light producers are paused only when the commit queue is this full. */
-const RESERVE_SHARE = 7 / 8;
+const RESERVE_FRACTION = 7 / 8;
 
 const IDLE_ENTRIES_MAX = 4;
 const IDLE_ENTRIES_BYTES_MAX = 1024 * 1024;
@@ -130,7 +130,7 @@ export class Wal {
     return this.#paused;
   }
   get hasReserve(): boolean {
-    return this.#waitingBytes < this.#settings.queueBytesMax * RESERVE_SHARE;
+    return this.#waitingBytes < this.#settings.queueBytesMax * RESERVE_FRACTION;
   }
   get failure(): StorageFailed | null {
     return this.#failure;
@@ -354,7 +354,7 @@ export class Wal {
     const { preallocatedBytes, generation } = this.#file;
     const { position } = this.#at;
     if (preallocatedBytes > 0 && position > 0) this.#files.prepare(Math.min(1, position / preallocatedBytes));
-    if (preallocatedBytes > 0 && position >= READY_FROM_SHARE * preallocatedBytes) this.#files.makeReady(generation + 1);
+    if (preallocatedBytes > 0 && position >= READY_FROM_FRACTION * preallocatedBytes) this.#files.makeReady(generation + 1);
     if (preallocatedBytes === 0 && position >= PREPARE_FROM_BYTES) this.#files.prepare(1);
   }
 
@@ -386,7 +386,7 @@ export class Wal {
 
   /** Pauses or resumes producers, depending on how full the queue is. Never pauses while appends are refused, so that they fail fast. */
   #signal(): void {
-    const limit = this.#settings.queueBytesMax * (this.#paused ? RESUME_SHARE : PAUSE_SHARE);
+    const limit = this.#settings.queueBytesMax * (this.#paused ? RESUME_FRACTION : PAUSE_FRACTION);
     const paused = this.#waitingBytes > limit && this.#failure === null && !this.#host.refusesAppends();
     if (paused === this.#paused) return;
     this.#paused = paused;

@@ -1,6 +1,6 @@
 /** Tells the user which parts of the source's schema registry would not work in the target (decision 66). */
 import type { TopicView } from "../../client/mod.ts";
-import { memoryShare } from "../../io/mod.ts";
+import { budgetBytes } from "../../io/mod.ts";
 import { CorruptRecords, DecompressionLimitExceeded, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import { type SchemaProblem, SchemaReview } from "../../registry/review/mod.ts";
 import { recordsOf } from "../copy/continuation.ts";
@@ -30,14 +30,14 @@ export class SchemaReport {
     const { position, targetStart } = copy;
     const { topicId } = topic.target;
     const limitBytes = this.#limitBytes ??= await memoryLimitOf(target);
-    if (this.#review === null || this.#topicId !== topicId) this.#review = new SchemaReview(target.io, memoryShare("registry", limitBytes));
+    if (this.#review === null || this.#topicId !== topicId) this.#review = new SchemaReview(target.io, budgetBytes("registry", limitBytes));
     this.#topicId = topicId;
     const log = logOf(target.requests, { ...copy, topicId }, targetStart, position);
     this.problems = await this.#review.update((from) => recordsOf(log, Math.max(from, targetStart), position)).catch((error) => {
       const isUnreadable = error instanceof CorruptRecords || error instanceof DecompressionLimitExceeded;
       throw isUnreadable ? new TransferFailed(`Cannot check the schemas in "${SCHEMAS_TOPIC}": ${error.message}`) : error;
     });
-    const steps = Math.ceil(this.#review.neededShareBytes() / memoryShare("registry", MEMORY_STEP_BYTES));
+    const steps = Math.ceil(this.#review.neededShareBytes() / budgetBytes("registry", MEMORY_STEP_BYTES));
     const neededBytes = steps * MEMORY_STEP_BYTES;
     if (steps > 1 && (limitBytes === Infinity || limitBytes < neededBytes)) {
       notes.say(`To hold all schemas and accept new ones, each node of the target needs about ${neededBytes / MIB} MiB of memory`);

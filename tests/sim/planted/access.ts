@@ -4,7 +4,7 @@ import type { PlantedBug } from "./types.ts";
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "the authorizer keeps its decisions after a change of the ACLs",
-    tier: "access",
+    suite: "access",
     file: "lib/broker/security/access/authorizer.ts",
     line: " && access.revision === this.#revision",
     wrong: "",
@@ -12,7 +12,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a snapshot keeps a password or an ACL that was removed",
-    tier: "access",
+    suite: "access",
     file: "lib/state/access/state.ts",
     line: "if (isRemoval(record)) this.records.delete(key);\n    else this.records.set(key, record);",
     wrong: "if (!isRemoval(record)) this.records.set(key, record);",

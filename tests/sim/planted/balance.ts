@@ -4,7 +4,7 @@ import type { PlantedBug } from "./types.ts";
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "balancing moves replicas back and forth between brokers that are equally good",
-    tier: "elastic",
+    suite: "elastic",
     file: "lib/state/balance/goals.ts",
     line: "(from, to) => all.gain(from, to) > 0,",
     wrong: "(from, to) => all.gain(from, to) >= 0,",
@@ -12,7 +12,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a removal forgets the partitions that the node leads",
-    tier: "elastic",
+    suite: "elastic",
     file: "lib/state/balance/evacuation.ts",
     line: "&& !isStuck) continue;",
     wrong: "&& !isStuck || node === image.leader) continue;",

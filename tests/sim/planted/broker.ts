@@ -1,8 +1,8 @@
-/** Planted bugs in broker, coordinator, partitions and client, which the broker tier must find. */
+/** Planted bugs in broker, coordinator, partitions and client, which the broker suite must find. */
 import type { PlantedBug } from "./types.ts";
 
 const planted = (name: string, file: string, line: string, wrong: string, seedsMax?: number): PlantedBug => ({
-  ...{ name, tier: "broker", file, line, wrong },
+  ...{ name, suite: "broker", file, line, wrong },
   ...(seedsMax !== undefined && { seedsMax }),
 });
 
@@ -262,7 +262,7 @@ function refuseCommit(`,
   ),
   {
     name: "a partition goes to a new member before its owner has given it up",
-    tier: "broker",
+    suite: "broker",
     file: "lib/state/groups/consumer/assignment.ts",
     line: "if (input.isTaken(topicId, partition)) isWaiting = true;",
     wrong: "if (target.size === 0) isWaiting = true;",

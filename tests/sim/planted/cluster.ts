@@ -1,12 +1,12 @@
 /** Planted bugs in the work of several nodes: replication, leadership, fencing and forwarded commands. */
 import type { PlantedBug } from "./types.ts";
 
-const tier = "cluster";
+const suite = "cluster";
 
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "the leader acknowledges records before its followers have them",
-    tier,
+    suite,
     file: "lib/replication/partition/partition_state.ts",
     line: "  for (const followerEnd of state.followerEnds) if (followerEnd < end) end = followerEnd;\n",
     wrong: "",
@@ -14,7 +14,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a leader applies retention by its own clock",
-    tier,
+    suite,
     file: "lib/peers/cluster_clock.ts",
     line: "times[(times.length - 1) >> 1]!",
     wrong: "this.own.wall()",
@@ -22,7 +22,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a leader stamps records with its own clock",
-    tier,
+    suite,
     file: "lib/peers/cluster_clock.ts",
     line: "? ownMs : Math.floor(medianMs)",
     wrong: "? ownMs : ownMs",
@@ -30,14 +30,14 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a follower confirms records before they are on its disk",
-    tier,
+    suite,
     file: "lib/replication/follower/receiver.ts",
     line: "        partition!.whenCopied(copied.endOffset, item.logStartOffset, (error) => {",
     wrong: "        partition!.whenCopied(0, item.logStartOffset, (error) => {",
   },
   {
     name: "a read checks only the checksum of its first batch",
-    tier,
+    suite,
     file: "lib/storage/log/segments/segment_reader.ts",
     line: " && hasValidCrc(bytes, stop) &&",
     wrong: " &&",
@@ -45,7 +45,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "the scrubber does not notice a removed file that is still open",
-    tier,
+    suite,
     file: "lib/storage/log/partition_log.ts",
     line: "    this.store.closeFiles(segment);\n",
     wrong: "",
@@ -53,7 +53,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a repair asks only one other replica",
-    tier,
+    suite,
     file: "lib/storage/damage/restore.ts",
     line: "    const nodes = replicas.of(log);",
     wrong: "    const nodes = replicas.of(log)?.toSorted().slice(0, 1) ?? null;",
@@ -61,56 +61,56 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a broker without all committed records becomes leader",
-    tier,
+    suite,
     file: "lib/state/metadata/partitions/leadership.ts",
     line: "?? replicas.find((id) => elr.includes(id) && isCandidate(id));",
     wrong: "?? replicas.find((id) => isActive(id));",
   },
   {
     name: "a broker that has restarted continues to lead in the same epoch",
-    tier,
+    suite,
     file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "if (next.leader === id && (hasLostData || next.replicas.length > 1))",
     wrong: "if (next.leader === id && hasLostData)",
   },
   {
     name: "an interrupted command is never repeated on the new controller",
-    tier,
+    suite,
     file: "lib/controller/commands/command_router.ts",
     line: "error.outcomeUnknown) attempt = { ...command, isRetry: true };",
     wrong: "error.outcomeUnknown) throw error;",
   },
   {
     name: "records are committed with fewer replicas than min.insync.replicas",
-    tier,
+    suite,
     file: "lib/replication/partition/partition_state.ts",
     line: "    if (this.#image === null || this.#hasEligibleReplicas) return false;",
     wrong: "    if (this.#image === null || this.#hasEligibleReplicas) return this.#inSyncCount > 0;",
   },
   {
     name: "a fenced broker stays in sync",
-    tier,
+    suite,
     file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "    return electLeader(shrinkInSync(partition, (id) => fenced.has(id), minInSync), isLeft, minInSync);",
     wrong: "    return electLeader(partition, isLeft, minInSync);",
   },
   {
     name: "committed offsets have a single copy",
-    tier,
+    suite,
     file: "lib/state/metadata/decide_topics.ts",
     line: "Math.min(wanted, Math.max(1, brokerCount, Math.min(3, brokerCount + awaited)))",
     wrong: "1",
   },
   {
     name: "a follower of an empty partition never becomes in sync again",
-    tier,
+    suite,
     file: "lib/replication/leader/sender.ts",
     line: "    if (known?.leaderEpoch === partition.leaderEpoch) return this.#add(known);",
     wrong: "    if (known?.leaderEpoch === partition.leaderEpoch) return;",
   },
   {
     name: "a broker answers consumers while it asks to be replaced",
-    tier,
+    suite,
     file: "lib/controller/brokers/read_lease.ts",
     line: "return this.#suspensions === 0 && ",
     wrong: "return ",
@@ -118,7 +118,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a broker that has lost its disk stays in sync",
-    tier,
+    suite,
     file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "const hasLostData = before !== ZERO_UUID && before !== directoryId;",
     wrong: "const hasLostData = before === directoryId && before !== directoryId;",
@@ -126,7 +126,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a fenced producer gets the epoch of an older client",
-    tier,
+    suite,
     file: "lib/state/transactions/transitions.ts",
     line: "hasNewEpochs && current.version >= 2 && ",
     wrong: "hasNewEpochs && ",
@@ -134,14 +134,14 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a follower refuses records after a gap that compaction has left",
-    tier,
+    suite,
     file: "lib/replication/follower/copy_plan.ts",
     line: "if (baseOffset >= logEndOffset) return at === 0",
     wrong: "if (baseOffset === logEndOffset) return at === 0",
   },
   {
     name: "every change of min.insync.replicas clears the eligible replicas",
-    tier,
+    suite,
     file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "partition.isr.length < effectiveMinInSync(minInSync(topic), partition)",
     wrong: "partition.isr.length === 0 || effectiveMinInSync(minInSync(topic), partition) === Infinity",
@@ -149,14 +149,14 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "compaction removes tombstones that an absent replica lacks",
-    tier,
+    suite,
     file: "lib/storage/cleanup/compaction_filter.ts",
     line: " && header.baseOffset < this.#log.purgeOffset && !this.#log.settings.keepsTombstones",
     wrong: "",
   },
   {
     name: "a node ignores the metadata changes in a Raft snapshot",
-    tier,
+    suite,
     file: "lib/controller/node_controller.ts",
     line: "this.#notify(deltaBetween(before, this.#state));",
     wrong: "",
@@ -164,7 +164,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a forwarding node releases fetched records on a closed connection",
-    tier,
+    suite,
     file: "lib/broker/forwarding/outgoing.ts",
     line: "if (connection.isOpen) connection.send(",
     wrong: "connection.send(",
@@ -172,7 +172,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a forwarded second batch overtakes the producer's first batch",
-    tier,
+    suite,
     file: "lib/broker/forwarding/produce.ts",
     line: "batches.some(mayOvertake)",
     wrong: "false",
@@ -180,7 +180,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a new leader accepts a producer's second batch before its first",
-    tier,
+    suite,
     file: "lib/replication/partition/producer_batch.ts",
     line: "partition.mayHaveFormerLeader && options.acks === -1",
     wrong: "false",
@@ -188,7 +188,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "records from HTTP are forwarded to their leader with acks=1",
-    tier,
+    suite,
     file: "lib/broker/operations/write_batch.ts",
     line: "    acks,\n    timeoutMs:",
     wrong: "    acks: 1,\n    timeoutMs:",
@@ -196,7 +196,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a node does not notice that its data directory is an old copy",
-    tier,
+    suite,
     file: "lib/node/repair.ts",
     line: "    if (missingCommits <= 0) return null;",
     wrong: "    if (missingCommits <= Infinity) return null;",
@@ -204,35 +204,35 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a crashed replica is not doubtful",
-    tier,
+    suite,
     file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "isInDoubt ? withDoubt(partition, id) : partition",
     wrong: "partition",
   },
   {
     name: "an election does not wait for a second log",
-    tier,
+    suite,
     file: "lib/state/metadata/partitions/best_log.ts",
     line: "COMPARED_LOGS_MIN = 2",
     wrong: "COMPARED_LOGS_MIN = 1",
   },
   {
     name: "the shorter log wins an election",
-    tier,
+    suite,
     file: "lib/state/metadata/partitions/best_log.ts",
     line: "b.endOffset - a.endOffset",
     wrong: "a.endOffset - b.endOffset",
   },
   {
     name: "an unclean election chooses the first running replica",
-    tier: "operator",
+    suite: "operator",
     file: "lib/state/metadata/partitions/best_log.ts",
     line: "isUnclean ? [byEnd, byDamage]",
     wrong: "isUnclean ? [() => 0, () => 0]",
   },
   {
     name: "nodes do not notice that an old copy has forked the metadata",
-    tier: "operator",
+    suite: "operator",
     file: "lib/node/repair.ts",
     line: "const fork = own && findFork(own, other);",
     wrong: "const fork = own && null;",
@@ -240,21 +240,21 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a crashed replica stops being eligible",
-    tier,
+    suite,
     file: "lib/state/metadata/nodes/decide_brokers.ts",
     line: "if (hasLostData || isShorter) next = forgetReplica",
     wrong: "if (hasLostData || isShorter || isInDoubt && next.isr.length + next.elr.length > 1) next = forgetReplica",
   },
   {
     name: "Raft confirms an entry that is in the last frame of the WAL",
-    tier,
+    suite,
     file: "lib/storage/node_storage.ts",
     line: "if (this.#settings.isInCluster) await this.#record(",
     wrong: "if (false) await this.#record(",
   },
   {
     name: "a repeated import appends its records again",
-    tier: "elastic",
+    suite: "elastic",
     file: "lib/broker/transfer/records.ts",
     line: "endBefore === offset && records.length > 0",
     wrong: "endBefore >= offset && records.length > 0",

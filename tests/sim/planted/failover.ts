@@ -1,12 +1,12 @@
 /** Planted bugs that lose no data, but let clients wait for as long as a node has failed. */
 import type { PlantedBug } from "./types.ts";
 
-const tier = "failover";
+const suite = "failover";
 
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "the controller never fences a broker that is silent",
-    tier,
+    suite,
     file: "lib/controller/brokers/broker_sessions.ts",
     line: "Math.max(answeredSentAt + silenceMs, this.#sessions.get(id)!.startedAt + sessionMs);",
     wrong: "Infinity;",
@@ -14,7 +14,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a leader that reaches no follower keeps its partitions",
-    tier,
+    suite,
     file: "lib/replication/leader/resignations.ts",
     line: "      partition.resign();\n",
     wrong: "",
@@ -22,7 +22,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a node that loses large packets gets its partitions back",
-    tier,
+    suite,
     file: "lib/replication/leader/sender.ts",
     line: "this.cannotLead = cannotLead;",
     wrong: "",
@@ -30,7 +30,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a broker with a stalled disk keeps its partitions",
-    tier,
+    suite,
     file: "lib/node/cluster.ts",
     line: "membership.setDisk(!isResponding ? ",
     wrong: "membership.setDisk(isResponding && !isResponding ? ",
@@ -38,7 +38,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a broker with a full disk keeps all partitions if one of them needs it",
-    tier,
+    suite,
     file: "lib/state/metadata/partitions/full_disk.ts",
     line:
       "hasPartitionsToHandOver(image: MetadataImage, id: NodeId, rules: MetadataRules): boolean {\n  return image.topics.values().some(",
@@ -48,15 +48,15 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "nodes exit when all disks stall together",
-    tier,
+    suite,
     file: "lib/node/cluster.ts",
-    line: 'storage.setPatient(stalls.state === "waiting")',
-    wrong: "storage.setPatient(false)",
+    line: 'storage.extendDeadlines(stalls.state === "waiting")',
+    wrong: "storage.extendDeadlines(false)",
     seedsMax: 100,
   },
   {
     name: "leases are too short for a slow network",
-    tier,
+    suite,
     file: "lib/controller/settings.ts",
     line: "return leaseMs + roundTrips.lowestLimitMs - BASE_ROUND_TRIP_MAX_MS;",
     wrong: "return leaseMs;",
@@ -64,7 +64,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a follower that its leader cannot reach stays in sync",
-    tier,
+    suite,
     file: "lib/replication/leader/slow_follower_check.ts",
     line: "      this.#isUnreachable = true;\n",
     wrong: "",
@@ -72,7 +72,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "forwarded requests keep waiting on a node that refuses clients",
-    tier,
+    suite,
     file: "lib/broker/connections/listener.ts",
     line: "    this.onRefusal(why);\n",
     wrong: "",
@@ -80,7 +80,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a node keeps the clients of a load balancer although it is cut off from their leader",
-    tier,
+    suite,
     file: "lib/broker/forwarding/part_runner.ts",
     line: "this.leaders.cutOffNodeFor(request, this.#split)",
     wrong: "null",

@@ -1,12 +1,12 @@
 /** Planted bugs in planned changes of leaders. Each loses records that were acknowledged with `acks=1`. */
 import type { PlantedBug } from "./types.ts";
 
-const tier = "handover";
+const suite = "handover";
 
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a leader that hands over acknowledges acks=1 before its followers have the records",
-    tier,
+    suite,
     file: "lib/replication/partition/partition_state.ts",
     line: "return this.#isHandoverPlanned || this.#isDeparting;",
     wrong: "return false;",
@@ -19,7 +19,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a leader asks for its successor while followers lack acknowledged records",
-    tier,
+    suite,
     file: "lib/replication/leader/in_sync_changes.ts",
     line: "if (partition.followersWithoutAcknowledged.length > 0) return null;",
     wrong: "",
@@ -27,7 +27,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "the controller elects preferred leaders without asking the current ones",
-    tier,
+    suite,
     file: "lib/controller/node_controller.ts",
     line: "if (!asksLeaders) return",
     wrong: "if (true) return",
@@ -35,7 +35,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a node with a full disk hands over while followers lack acknowledged records",
-    tier,
+    suite,
     file: "lib/controller/brokers/membership.ts",
     line: 'if (change === "handOver") await this.#drain();',
     wrong: "",
@@ -43,7 +43,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a stopping node hands over while followers lack acknowledged records",
-    tier,
+    suite,
     file: "lib/node/stop.ts",
     line: "const behind = await departure.drained(deadline);",
     wrong: "const behind: string[] = [];",

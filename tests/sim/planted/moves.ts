@@ -1,12 +1,12 @@
 /** Planted bugs in the moves of partitions. */
 import type { PlantedBug } from "./types.ts";
 
-const tier = "elastic";
+const suite = "elastic";
 
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a move ends before its new replicas are in sync",
-    tier,
+    suite,
     file: "lib/state/metadata/partitions/moves.ts",
     line: "!isMoving(partition) || !newReplicas(partition).every((id) => isr.includes(id))",
     wrong: "!isMoving(partition)",
@@ -15,7 +15,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a node keeps the log of a partition that has moved away",
-    tier,
+    suite,
     file: "lib/replication/replica_set.ts",
     line: "log.latestEpoch >= state.leaderEpoch",
     wrong: "true",

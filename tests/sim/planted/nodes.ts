@@ -4,7 +4,7 @@ import type { PlantedBug } from "./types.ts";
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a node gets the id of the node that has joined before it",
-    tier: "elastic",
+    suite: "elastic",
     file: "lib/state/metadata/nodes/decide_nodes.ts",
     line: "nodeId(state.highestNodeId + 1)",
     wrong: "nodeId(Math.max(state.highestNodeId, 4))",

@@ -24,23 +24,23 @@ Deliberate bugs that test the simulator ([simulator.md](simulator.md)). Each one
 because of the bug. The table shows the average and the largest number of seeds over several hunts; 0 means that a saved script finds the bug. Numbers vary: a bug that
 takes 50 seeds on average takes more than 150 in one of 20 hunts. Each bug that is listed as "not found" makes a unit test fail instead.
 
-Generated: \`bun tests/sim/planted/run.ts --write\` measures all bugs and updates their rows. \`--tier\` and \`--bug\` select some of them.
+Generated: \`bun tests/sim/planted/run.ts --write\` measures all bugs and updates their rows. \`--suite\` and \`--bug\` select some of them.
 `;
-const TABLE = `| tier | bug | seeds on average | hunts | longest |
+const TABLE = `| suite | bug | seeds on average | hunts | longest |
 |---|---|---:|---:|---:|`;
 
-export function rowOf({ tier, name }: PlantedBug, { caught, missed }: Measured): string {
+export function rowOf({ suite, name }: PlantedBug, { caught, missed }: Measured): string {
   const hunts = caught.length + missed;
   const mean = caught.reduce((sum, seeds) => sum + seeds, 0) / Math.max(1, caught.length);
   const [average, longest] = missed === 0 ? [toldMean(mean), String(Math.max(...caught))] : [`not found in ${missed}`, "-"];
-  return `| ${tier} | ${name} | ${average} | ${hunts} | ${longest} |`;
+  return `| ${suite} | ${name} | ${average} | ${hunts} | ${longest} |`;
 }
 
 export const formatPage = (bugs: readonly PlantedBug[], rows: Rows): string =>
   [HEAD, TABLE, ...bugs.flatMap(({ name }) => rows.get(name) ?? []), ""].join("\n");
 
 export function parsePage(text: string): Rows {
-  const lines = text.split("\n").filter((line) => line.startsWith("| ") && !line.startsWith("| tier "));
+  const lines = text.split("\n").filter((line) => line.startsWith("| ") && !line.startsWith("| suite "));
   return new Map(lines.map((line) => [line.split("|")[2]!.trim(), line]));
 }
 

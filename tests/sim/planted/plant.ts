@@ -37,7 +37,7 @@ const LISTS = [
   "transactions",
 ];
 
-/** Returns the planted bugs of all tiers. */
+/** Returns the planted bugs of all suites. */
 export async function plantedBugs(): Promise<readonly PlantedBug[]> {
   const lists = LISTS.map((name) => join(import.meta.dir, `${name}.ts`)).filter((path) => existsSync(path));
   const modules = await Promise.all(lists.map((path) => import(path) as Promise<{ readonly PLANTED: readonly PlantedBug[] }>));
@@ -102,7 +102,7 @@ export async function hunt(bug: PlantedBug, directory: string, first: number, fo
     const { seed, violation } = failure;
     const withoutIt = await simulate(bug, root, ["--seeds", `${seed}-${seed}`], onChild);
     if (withoutIt.failures.length === 0) return { seeds: seed - first + 1, ran, violation };
-    console.warn(`Seed ${seed} of the tier ${bug.tier} fails without any planted bug: ${withoutIt.failures[0]!.violation}`);
+    console.warn(`Seed ${seed} of the suite ${bug.suite} fails without any planted bug: ${withoutIt.failures[0]!.violation}`);
     from = seed + 1;
   }
   return { seeds: null, ran, violation: null };
@@ -122,13 +122,13 @@ interface Found {
   readonly failures: readonly { readonly seed: number; readonly violation: string }[];
 }
 
-async function simulate({ name, tier }: PlantedBug, directory: string, what: readonly string[], onChild?: OnChild): Promise<Found> {
-  const args = ["main.ts", "sim", "--tier", tier, ...what, "--json", "--quiet", "--twice-every", "0"];
+async function simulate({ name, suite }: PlantedBug, directory: string, what: readonly string[], onChild?: OnChild): Promise<Found> {
+  const args = ["main.ts", "sim", "--suite", suite, ...what, "--json", "--quiet", "--twice-every", "0"];
   const child = Bun.spawn([process.execPath, ...args], { cwd: directory, stdout: "pipe", stderr: "pipe", stdin: "ignore" });
   onChild?.(child);
   const [out, error] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
   try {
-    const [{ seeds, failures }] = (JSON.parse(out) as { readonly tiers: readonly [Found & { readonly seeds: number }] }).tiers;
+    const [{ seeds, failures }] = (JSON.parse(out) as { readonly suites: readonly [Found & { readonly seeds: number }] }).suites;
     return { ran: seeds, failures };
   } catch (cause) {
     // The bug causes an endless loop, which also counts as found. The seeds before had no violation.

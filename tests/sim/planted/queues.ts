@@ -4,7 +4,7 @@ import type { PlantedBug } from "./types.ts";
 const WINDOW = "lib/state/share/window.ts";
 const PARTITION = "lib/broker/share/share_partition.ts";
 
-const bugs: readonly Omit<PlantedBug, "tier">[] = [
+const bugs: readonly Omit<PlantedBug, "suite">[] = [
   {
     name: "an acceptance is confirmed before it is stored",
     file: PARTITION,
@@ -57,4 +57,4 @@ const bugs: readonly Omit<PlantedBug, "tier">[] = [
   },
 ];
 
-export const PLANTED: readonly PlantedBug[] = bugs.map((bug) => ({ ...bug, tier: "queues" }));
+export const PLANTED: readonly PlantedBug[] = bugs.map((bug) => ({ ...bug, suite: "queues" }));

@@ -4,7 +4,7 @@ import type { PlantedBug } from "./types.ts";
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a record is refused without an update of the schemas",
-    tier: "registry",
+    suite: "registry",
     file: "lib/registry/records/schema_check.ts",
     line: "await schemas.current(",
     wrong: "schemas.recent() ?? await schemas.current(",
@@ -12,7 +12,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a request uses an update of the schemas that began before it",
-    tier: "registry",
+    suite: "registry",
     file: "lib/registry/topic/schema_log.ts",
     line: "return this.#next ??= ",
     wrong: "if (this.#next === null) return this.#running;\n      return this.#next ??= ",
@@ -20,7 +20,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a registration is acknowledged before its replication",
-    tier: "registry",
+    suite: "registry",
     file: "lib/registry/topic/schema_topic.ts",
     line: "result.lastOffset, -1,",
     wrong: "result.lastOffset, 1,",
@@ -28,7 +28,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a node gives out ids from an old copy of the registry",
-    tier: "registry",
+    suite: "registry",
     file: "lib/registry/topic/schema_topic.ts",
     line: " || partition.logEndOffset !== offset",
     wrong: "",
@@ -37,7 +37,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a node keeps its copy of the registry after it has missed records",
-    tier: "registry",
+    suite: "registry",
     file: "lib/registry/topic/schema_log.ts",
     line: "< nextOffset - copy.offset)",
     wrong: "< nextOffset - copy.offset && copy !== this.#copy)",
@@ -45,7 +45,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a recursive deletion leaves the modes of subjects",
-    tier: "registry",
+    suite: "registry",
     file: "lib/registry/rest/settings.ts",
     line: 'request.flag("recursive")',
     wrong: "false",

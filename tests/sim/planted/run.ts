@@ -1,5 +1,5 @@
 /**
- * `bun tests/sim/planted/run.ts [--tier NAME] [--bug WORDS] [--times N] [--jobs N] [--seed N] [--write]`: applies each planted bug to a copy of the
+ * `bun tests/sim/planted/run.ts [--suite NAME] [--bug WORDS] [--times N] [--jobs N] [--seed N] [--write]`: applies each planted bug to a copy of the
  * source, and counts the seeds until the copy's simulator finds it, several times from different first seeds. Exits with 1 if a bug is not found.
  * With `--write`, saves the results in `docs/internals/planted-bugs.md`.
  */
@@ -15,7 +15,7 @@ const SEEDS_APART = 1_000_000;
 
 const { values } = parseArgs({
   options: {
-    tier: { type: "string" },
+    suite: { type: "string" },
     bug: { type: "string", default: "" },
     times: { type: "string", default: "5" },
     jobs: { type: "string", default: "2" },
@@ -24,7 +24,7 @@ const { values } = parseArgs({
   },
 });
 const all = await plantedBugs();
-const bugs = all.filter(({ tier, name }) => (values.tier === undefined || tier === values.tier) && name.includes(values.bug));
+const bugs = all.filter(({ suite, name }) => (values.suite === undefined || suite === values.suite) && name.includes(values.bug));
 const waiting = [...bugs];
 const measured = new Map<PlantedBug, Measured>();
 let tried = 0;
@@ -63,7 +63,7 @@ async function work(): Promise<void> {
     const verdict = caught.length === counts.length
       ? `${mean.toFixed(1)} seeds (${caught.join(", ")})`
       : `NOT CAUGHT in ${counts.length - caught.length} of ${counts.length}, within ${bug.seedsMax ?? SEEDS_MAX} seeds`;
-    console.log(`${bug.tier.padEnd(8)} ${bug.name.padEnd(64)} ${verdict}`);
+    console.log(`${bug.suite.padEnd(8)} ${bug.name.padEnd(64)} ${verdict}`);
   }
 }
 

@@ -1,9 +1,9 @@
-/** Planted bugs in the storage, which the storage tier must find. */
+/** Planted bugs in the storage, which the storage suite must find. */
 import type { PlantedBug } from "./types.ts";
 
 const bug = (name: string, file: string, line: string, wrong: string, seedsMax?: number): PlantedBug => ({
   name,
-  tier: "storage",
+  suite: "storage",
   file: `lib/storage/${file}`,
   line,
   wrong,

@@ -2,7 +2,7 @@
 import type { PlantedBug } from "./types.ts";
 
 const planted = (name: string, file: string, line: string, wrong: string, seedsMax = 60): PlantedBug => (
-  { name, tier: "tiering", file: `lib/${file}`, line, wrong, seedsMax }
+  { name, suite: "tiering", file: `lib/${file}`, line, wrong, seedsMax }
 );
 
 export const PLANTED: readonly PlantedBug[] = [

@@ -1,13 +1,13 @@
-/** Planted bugs in transactions, which the tiers broker and cluster must find. */
-import type { TierName } from "../../../lib/sim/mod.ts";
+/** Planted bugs in transactions, which the suites broker and cluster must find. */
+import type { SuiteName } from "../../../lib/sim/mod.ts";
 import type { PlantedBug } from "./types.ts";
 
 const MACHINE = "lib/state/transactions/transactions_machine.ts";
 const TRANSITIONS = "lib/state/transactions/transitions.ts";
 
-const planted = (tier: TierName, name: string, file: string, line: string, wrong: string): PlantedBug => ({
+const planted = (suite: SuiteName, name: string, file: string, line: string, wrong: string): PlantedBug => ({
   name,
-  tier,
+  suite,
   file,
   line,
   wrong,

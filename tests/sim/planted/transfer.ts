@@ -2,7 +2,7 @@
 import type { PlantedBug } from "./types.ts";
 
 const planted = (name: string, file: string, line: string, wrong: string, seedsMax: number): PlantedBug => (
-  { name, tier: "transfer", file: `lib/transfer/${file}`, line, wrong, seedsMax }
+  { name, suite: "transfer", file: `lib/transfer/${file}`, line, wrong, seedsMax }
 );
 
 export const PLANTED: readonly PlantedBug[] = [

@@ -4,7 +4,7 @@ import type { PlantedBug } from "./types.ts";
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a follower keeps its compacted log after an unclean election",
-    tier: "unclean",
+    suite: "unclean",
     file: "lib/replication/follower/copy_plan.ts",
     line: "if (log.isCompacted && !isEmpty(log)) return true;",
     wrong: "if (log.isCompacted && !isEmpty(log)) return false;",
@@ -12,7 +12,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a follower sets aside only the records above its high watermark",
-    tier: "unclean",
+    suite: "unclean",
     file: "lib/replication/follower/follower_log.ts",
     line: "offset: keptFrom",
     wrong: "offset: Math.max(keptFrom, highWatermark)",
@@ -20,7 +20,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a follower serves reads before its new leader has confirmed its records",
-    tier: "unclean",
+    suite: "unclean",
     file: "lib/replication/partition/partition.ts",
     line: "this.#state.hasLeadersRecords && ",
     wrong: "",
@@ -28,7 +28,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a forwarding node returns its own records despite a diverging epoch",
-    tier: "unclean",
+    suite: "unclean",
     file: "lib/broker/forwarding/local_reads.ts",
     line: " || (leaderRow.divergingEpoch?.epoch ?? -1) >= 0",
     wrong: "",
@@ -36,7 +36,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "a forwarding node answers from its own replica despite the leader's error",
-    tier: "unclean",
+    suite: "unclean",
     file: "lib/broker/forwarding/local_reads.ts",
     line: "if (leaderRow.errorCode === 0) {",
     wrong: `const { highWatermark, lastStableOffset, logStartOffset } = row;

@@ -4,7 +4,7 @@ import type { PlantedBug } from "./types.ts";
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a new cluster starts at the version level of its first controller",
-    tier: "upgrade",
+    suite: "upgrade",
     file: "lib/controller/version_levels.ts",
     line: "Math.min(this.levelMax, ...levels)",
     wrong: "this.levelMax",
@@ -12,7 +12,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "the version level rises while a node is unreachable",
-    tier: "upgrade",
+    suite: "upgrade",
     file: "lib/controller/version_levels.ts",
     line: "levelOfPeerVersion(introduction.maxVersion) : null,",
     wrong: "levelOfPeerVersion(introduction.maxVersion) : levelMax,",

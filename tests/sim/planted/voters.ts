@@ -4,7 +4,7 @@ import type { PlantedBug } from "./types.ts";
 export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a node that is only a broker becomes a voter",
-    tier: "elastic",
+    suite: "elastic",
     file: "lib/controller/quorum/voter_changes.ts",
     line: "nodes.get(id)?.mayVote === true",
     wrong: "nodes.has(id)",
@@ -12,7 +12,7 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: "the controller keeps an even number of voters",
-    tier: "elastic",
+    suite: "elastic",
     file: "lib/controller/quorum/voter_plan.ts",
     line: "count % 2 === 0 ? count - 1 : count",
     wrong: "count",

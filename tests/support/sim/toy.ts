@@ -1,8 +1,8 @@
 /**
- * A minimal tier for the tests of runner, shrinker and command line: clients increment a counter on a node that may be killed. Its optional bug: a kill within
+ * A minimal suite for the tests of runner, shrinker and command line: clients increment a counter on a node that may be killed. Its optional bug: a kill within
  * `windowMs` after an acknowledged increment loses the increment.
  */
-import { type Fault, type Plan, type RunResult, type Tier, World } from "../../../lib/sim/mod.ts";
+import { type Fault, type Plan, type RunResult, type Suite, World } from "../../../lib/sim/mod.ts";
 
 export interface ToyOptions {
   /** 0 switches the bug off. */
@@ -13,7 +13,7 @@ export interface ToyOptions {
   readonly rejectsAt?: number;
 }
 
-export function toyTier({ windowMs = 0, leaks, rejectsAt }: ToyOptions = {}): Tier {
+export function toySuite({ windowMs = 0, leaks, rejectsAt }: ToyOptions = {}): Suite {
   return {
     name: "storage",
     plan(seed) {
@@ -25,7 +25,7 @@ export function toyTier({ windowMs = 0, leaks, rejectsAt }: ToyOptions = {}): Ti
         return kind === "syncFails" ? { at, kind, node: 1 } : { at, kind, node: 1 + draws.below(3), forMs: draws.between(1, 100) };
       });
       return {
-        tier: "storage",
+        suite: "storage",
         seed,
         horizonMs: 2000,
         nodes: 5,

@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { type BucketStatus, readCatalog, type TopicToRestore } from "../../../lib/bucket/mod.ts";
 import { Admin, Consumer, Producer } from "../../../lib/connect.ts";
 import { createRealIo } from "../../../lib/io/real/mod.ts";
-import type { Row } from "../../../lib/state/mod.ts";
+import type { Result } from "../../../lib/state/mod.ts";
 import { type ClusterOptions, TestCluster } from "../../support/cluster.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 
@@ -55,7 +55,7 @@ const controllerOf = (cluster: TestCluster) => cluster.node(cluster.controllerId
 export const bucketOf = (cluster: TestCluster) => controllerOf(cluster).bucket!;
 export const deadlineOf = (cluster: TestCluster) => controllerOf(cluster).services.io.deadlines.in("test", 20_000);
 
-export function valueOf<T>(row: Row<T>): T {
+export function valueOf<T>(row: Result<T>): T {
   if (!row.ok) throw new Error(row.message);
   return row.value;
 }

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { executable } from "../../support/processes/broker.ts";
 
 const SOURCE = [process.execPath, join(import.meta.dir, "../../../main.ts")];
-/** Number of seeds for each tier. Each tier takes a few seconds. */
+/** Number of seeds for each suite. Each suite takes a few seconds. */
 const SEEDS = { raft: 20, peers: 7, metadata: 7, storage: 10, broker: 10, cluster: 3, failover: 1, unclean: 1 };
 const rounds = Number(process.env["COMPILER_ROUNDS"] ?? 1);
 /** `.ci/run` gives this test only the processor time that the tests of the clients leave, so it may have to wait for their end. */
@@ -18,7 +18,7 @@ async function simulate(program: readonly string[], flags: readonly string[]): P
   const child = Bun.spawn([...program, "sim", ...flags, "--twice-every", "0", "--json", "--quiet"], { timeout: TIMEOUT_MS });
   const [output, code] = await Promise.all([child.stdout.text(), child.exited]);
   expect(code, output).toBe(0);
-  const { tiers: [report] } = JSON.parse(output) as { tiers: Record<string, unknown>[] };
+  const { suites: [report] } = JSON.parse(output) as { suites: Record<string, unknown>[] };
   return { ...report, ms: null, seedsPerMinute: null };
 }
 
@@ -29,9 +29,9 @@ async function expectSameReport(flags: readonly string[]): Promise<Record<string
   return compiled;
 }
 
-test.each(Object.entries(SEEDS))("the executable simulates the %s tier exactly like the source code", async (tier, count) => {
+test.each(Object.entries(SEEDS))("the executable simulates the %s suite exactly like the source code", async (suite, count) => {
   const seeds = count * rounds;
-  await expectSameReport(["--tier", tier, "--seeds", `1-${seeds}`]);
+  await expectSameReport(["--suite", suite, "--seeds", `1-${seeds}`]);
   // Only the report of a single run has the hash of all events.
-  expect(await expectSameReport(["--tier", tier, "--seed", String(seeds + 1)])).toHaveProperty("hash");
+  expect(await expectSameReport(["--suite", suite, "--seed", String(seeds + 1)])).toHaveProperty("hash");
 }, TIMEOUT_MS);

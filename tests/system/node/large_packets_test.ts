@@ -16,7 +16,7 @@ const LATER = { op: "test", at: Infinity };
 /** Starts a cluster in which each node leads a third of the partitions. */
 function start(partitions: number) {
   const knobs = { ...ALWAYS, "net.lossShare": 0 };
-  const plan: Plan = { tier: "cluster", seed: 1, horizonMs: Infinity, nodes: 3, knobs, workloads: [], faults: [] };
+  const plan: Plan = { suite: "cluster", seed: 1, horizonMs: Infinity, nodes: 3, knobs, workloads: [], faults: [] };
   const world = new World(plan.seed);
   const network = new Network(world, networkOptionsOf(knobs));
   const nodes = new Nodes(world, network, plan, { hasAdminApi: false, onStarted() {} });

@@ -79,9 +79,9 @@ test("metadata contains a topic and its leaders as soon as CreateTopics has resp
   const names = Array.from({ length: 50 }, (_, i) => `just-made-${i}`);
   await ask(CreateTopics, 7, newTopics(names));
   const { topics } = await ask(Metadata, 9, metadataOf(names));
-  type Row = { name: string; errorCode: number; partitions: { leaderId: number; errorCode: number }[] };
-  expect(topics.map(({ name, errorCode }: Row) => ({ name, errorCode }))).toEqual(names.map((name) => ({ name, errorCode: 0 })));
-  for (const { partitions } of topics as Row[]) {
+  type Result = { name: string; errorCode: number; partitions: { leaderId: number; errorCode: number }[] };
+  expect(topics.map(({ name, errorCode }: Result) => ({ name, errorCode }))).toEqual(names.map((name) => ({ name, errorCode: 0 })));
+  for (const { partitions } of topics as Result[]) {
     expect(partitions.map(({ leaderId, errorCode }) => [leaderId, errorCode])).toEqual([[1, 0], [1, 0]]);
   }
 });

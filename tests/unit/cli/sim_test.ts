@@ -1,29 +1,32 @@
 import { expect, test } from "bun:test";
 import { simCommandOf } from "../../../lib/cli/sim/mod.ts";
 import { formatScript, parseScript } from "../../../lib/sim/mod.ts";
-import { toyTier } from "../../support/sim/toy.ts";
+import { toySuite } from "../../support/sim/toy.ts";
 import { runWith, type World } from "../../support/cli/fake.ts";
 
-const held = simCommandOf({ storage: async () => toyTier() });
-const broken = simCommandOf({ storage: async () => toyTier({ windowMs: 5 }), raft: async () => ({ ...toyTier(), name: "raft" as const }) });
+const held = simCommandOf({ storage: async () => toySuite() });
+const broken = simCommandOf({
+  storage: async () => toySuite({ windowMs: 5 }),
+  raft: async () => ({ ...toySuite(), name: "raft" as const }),
+});
 
-const sim = (command: typeof held, world: World, ...args: string[]) => runWith({ ...world, command }, "--tier", "storage", ...args);
-const tiersOf = (out: string) => JSON.parse(out).tiers;
+const sim = (command: typeof held, world: World, ...args: string[]) => runWith({ ...world, command }, "--suite", "storage", ...args);
+const suitesOf = (out: string) => JSON.parse(out).suites;
 
-/** Returns a seed with which the broken tier fails. */
+/** Returns a seed with which the broken suite fails. */
 async function failingSeed(): Promise<number> {
   const { out } = await sim(broken, {}, "--seeds", "100", "--stop-at-first", "--json");
-  return tiersOf(out)[0].failures[0].seed;
+  return suitesOf(out)[0].failures[0].seed;
 }
 
 test("sim --seed replays one run deterministically, and exits with 0 if it passes", async () => {
   const one = await sim(held, {}, "--seed", "5", "--json");
   expect(one).toMatchObject({ error: "", code: 0 });
-  expect(tiersOf(one.out)).toEqual([
-    expect.objectContaining({ tier: "storage", firstSeed: 5, seeds: 1, failed: 0, failures: [], virtualMs: 2000 }),
+  expect(suitesOf(one.out)).toEqual([
+    expect.objectContaining({ suite: "storage", firstSeed: 5, seeds: 1, failed: 0, failures: [], virtualMs: 2000 }),
   ]);
-  const [{ hash }] = tiersOf((await sim(held, {}, "--seed", "5", "--json")).out);
-  expect(hash).toBe(tiersOf(one.out)[0].hash);
+  const [{ hash }] = suitesOf((await sim(held, {}, "--seed", "5", "--json")).out);
+  expect(hash).toBe(suitesOf(one.out)[0].hash);
   const text = await sim(held, {}, "--seed", "5");
   expect(text.out).toContain(`Hash      ${hash}\n`);
   expect(text.out).toMatch(/Counts {4}acknowledged \d+\n/);
@@ -31,7 +34,7 @@ test("sim --seed replays one run deterministically, and exits with 0 if it passe
 });
 
 test("sim --seed --trace prints the last events before the result", async () => {
-  expect((await sim(held, {}, "--seed", "5", "--trace")).out).toMatch(/^\d+\.\d{3} 0 \w+\n(?:.*\n)*Tier {6}storage\n/);
+  expect((await sim(held, {}, "--seed", "5", "--trace")).out).toMatch(/^\d+\.\d{3} 0 \w+\n(?:.*\n)*Suite {6}storage\n/);
 });
 
 test("sim exits with 1 after a violation, and prints the command to reproduce it", async () => {
@@ -41,24 +44,24 @@ test("sim exits with 1 after a violation, and prints the command to reproduce it
   expect(ended.out).toContain("Verdict   violated\n");
   expect(ended.out).toContain(`Seed ${seed}: Acknowledged `);
   expect(ended.out).toContain(
-    `  Again: barnabas sim --tier storage --seed ${seed} --trace\n  Smaller: barnabas sim --tier storage --seed ${seed} --shrink\n`,
+    `  Again: barnabas sim --suite storage --seed ${seed} --trace\n  Smaller: barnabas sim --suite storage --seed ${seed} --shrink\n`,
   );
 });
 
-test("sim --seeds runs a range, --tier all every tier", async () => {
+test("sim --seeds runs a range, --suite all every suite", async () => {
   const { out, code } = await sim(broken, {}, "--seeds", "11-30", "--json");
   expect(code).toBe(1);
-  const [{ firstSeed, seeds, twice, failed, failures }] = tiersOf(out);
+  const [{ firstSeed, seeds, twice, failed, failures }] = suitesOf(out);
   expect([firstSeed, seeds, twice, failures.length]).toEqual([11, 20, 1, failed]);
-  const all = await sim(broken, {}, "--seeds", "20", "--json", "--tier", "all", "--quiet");
-  expect(tiersOf(all.out).map(({ tier, seeds }: { tier: string; seeds: number }) => [tier, seeds])).toEqual([["storage", 20], [
+  const all = await sim(broken, {}, "--seeds", "20", "--json", "--suite", "all", "--quiet");
+  expect(suitesOf(all.out).map(({ suite, seeds }: { suite: string; seeds: number }) => [suite, seeds])).toEqual([["storage", 20], [
     "raft",
     20,
   ]]);
 });
 
 test("sim --for runs new seeds until its time is over", async () => {
-  const [{ firstSeed, failed }] = tiersOf((await sim(held, {}, "--for", "20ms", "--json")).out);
+  const [{ firstSeed, failed }] = suitesOf((await sim(held, {}, "--for", "20ms", "--json")).out);
   expect(firstSeed).toBeGreaterThan(1_700_000_000_000);
   expect(failed).toBe(0);
 });
@@ -69,7 +72,7 @@ test("sim --shrink writes a script with the same failure, and keeps existing fil
   const written = new Map([[taken, "mine"]]);
   const ended = await sim(broken, { written, directories: ["found"] }, "--seed", String(seed), "--shrink", "--out", "found", "--json");
   const path = `found/sim-storage-${seed}-2.json`;
-  expect(tiersOf(ended.out)[0].failures[0].script).toBe(path);
+  expect(suitesOf(ended.out)[0].failures[0].script).toBe(path);
   expect(ended.error).toContain(`Written: ${path}\n`);
   const script = written.get(path)!;
   expect(parseScript(script).why).toMatch(/^Acknowledged /);
@@ -82,7 +85,7 @@ test("sim --shrink writes a script with the same failure, and keeps existing fil
   expect(mended.code).toBe(0);
   // If the script cannot be written, the command prints an error and the script, and still reports the failure.
   const noDisk = await sim(broken, { directories: ["."] }, "--seed", String(seed), "--shrink");
-  expect(noDisk).toMatchObject({ code: 1, out: expect.stringContaining(`Again: barnabas sim --tier storage --seed ${seed}`) });
+  expect(noDisk).toMatchObject({ code: 1, out: expect.stringContaining(`Again: barnabas sim --suite storage --seed ${seed}`) });
   expect(noDisk.error).toContain(`Cannot write "./sim-storage-${seed}.json": no disk here`);
   expect(noDisk.error).toContain(script);
   const nowhere = await sim(broken, {}, "--seed", String(seed), "--shrink", "--out", "gone");
@@ -93,13 +96,13 @@ test("sim stops cleanly at a signal", async () => {
   const onSignals = (send: (signal: string) => void) => send("SIGINT");
   const ended = await sim(held, { onSignals }, "--seeds", "1000000", "--json");
   expect(ended.code).toBe(130);
-  expect(tiersOf(ended.out)[0].seeds).toBe(0);
+  expect(suitesOf(ended.out)[0].seeds).toBe(0);
 });
 
-const plan = toyTier().plan(1);
+const plan = toySuite().plan(1);
 const files = {
   "a.json": "{",
-  "b.json": formatScript({ why: "x", plan: { ...plan, tier: "broker" } }),
+  "b.json": formatScript({ why: "x", plan: { ...plan, suite: "broker" } }),
   "c.json": formatScript({ why: "x", plan: { ...plan, workloads: [{ kind: "older", clients: 1, operations: 1, knobs: {} }] } }),
   "d.json": formatScript({ why: "x", plan: { ...plan, faults: [{ kind: "reset", at: 1, node: 1 }] } }),
 };
@@ -112,11 +115,11 @@ for (
     [["--seeds", "x"], 'Invalid "--seeds x"', 64],
     [["--for", "0s"], 'Invalid "--for 0s": nothing would run', 64],
     [["--seeds", "3", "--trace"], "Cannot use --trace without --seed or --script", 64],
-    [["--script", "d.json"], 'd.json: There is no fault "reset" in the tier storage: the script comes from another version', 1],
-    [["--script", "c.json"], 'c.json: There is no workload "older" in the tier storage: the script comes from another version', 1],
+    [["--script", "d.json"], 'd.json: There is no fault "reset" in the suite storage: the script comes from another version', 1],
+    [["--script", "c.json"], 'c.json: There is no workload "older" in the suite storage: the script comes from another version', 1],
     [["--script", "a.json"], "a.json: Cannot read the script: it is not valid JSON", 1],
-    [["--script", "b.json"], 'Unknown tier "broker": this build has storage', 1],
-    [["--seed", "1", "--tier", "broker"], 'Unknown tier "broker": this build has storage', 1],
+    [["--script", "b.json"], 'Unknown suite "broker": this build has storage', 1],
+    [["--seed", "1", "--suite", "broker"], 'Unknown suite "broker": this build has storage', 1],
   ] as const
 ) {
   test(`sim ${args.join(" ")} is refused: ${message}`, async () => {

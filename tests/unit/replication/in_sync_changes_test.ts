@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { unpooled } from "../../../lib/io/mod.ts";
 import { nodeId } from "../../../lib/protocol/mod.ts";
 import { InSyncChanges } from "../../../lib/replication/leader/in_sync_changes.ts";
-import type { InSyncChange, PartitionImage, Row } from "../../../lib/state/mod.ts";
+import type { InSyncChange, PartitionImage, Result } from "../../../lib/state/mod.ts";
 import { batch, partitionState, setUp, timeOnly } from "../../support/replication/partition_setup.ts";
 
 const [ONE, TWO, THREE] = [nodeId(1), nodeId(2), nodeId(3)];
@@ -13,11 +13,11 @@ const settled = async (): Promise<void> => {
 
 function start(isr: PartitionImage["isr"]) {
   const { time, log, partition } = setUp({ state: { replicas: REPLICAS, isr }, settings: { minInsyncReplicas: 1 } });
-  const requests: { readonly change: InSyncChange; answer(row: Row<PartitionImage> | Error): Promise<void> }[] = [];
+  const requests: { readonly change: InSyncChange; answer(row: Result<PartitionImage> | Error): Promise<void> }[] = [];
   const slow = new Set<number>();
   const change = (changes: readonly InSyncChange[]) =>
-    new Promise<readonly Row<PartitionImage>[]>((resolve, reject) => {
-      const answer = (row: Row<PartitionImage> | Error): Promise<void> => {
+    new Promise<readonly Result<PartitionImage>[]>((resolve, reject) => {
+      const answer = (row: Result<PartitionImage> | Error): Promise<void> => {
         if (row instanceof Error) reject(row);
         else resolve([row]);
         return settled();
@@ -34,7 +34,7 @@ function start(isr: PartitionImage["isr"]) {
   return { time, partition, requests, slow, changes, append, apply };
 }
 
-const refused: Row<PartitionImage> = { ok: false, error: "INELIGIBLE_REPLICA", message: "" };
+const refused: Result<PartitionImage> = { ok: false, error: "INELIGIBLE_REPLICA", message: "" };
 
 describe("InSyncChanges", () => {
   test("adds a follower that has all committed records, and removes one that is too slow, with one request", () => {
@@ -75,7 +75,7 @@ describe("InSyncChanges", () => {
     expect(partition.highWatermark).toBe(1);
   });
 
-  test.each<[string, Row<PartitionImage> | Error]>([
+  test.each<[string, Result<PartitionImage> | Error]>([
     ["the response was lost", new Error("lost")],
     ["only a retry was refused", { ok: false, error: "REQUEST_TIMED_OUT", message: "" }],
   ])("still waits for it if %s, until the metadata of the partition changes", async (_, answer) => {

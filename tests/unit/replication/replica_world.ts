@@ -2,7 +2,7 @@
  * Three replicas of one partition, with the real replication and metadata modules. The test decides what happens next: messages, syncs, crashes, changes
  * of the metadata. After each step, `check` compares the logs with the records that were committed.
  */
-import type { Row } from "../../../lib/state/mod.ts";
+import type { Result } from "../../../lib/state/mod.ts";
 import { type NodeId, nodeId, ZERO_UUID } from "../../../lib/protocol/mod.ts";
 import { lastOffsetOf, readBatchHeader } from "../../../lib/protocol/records/mod.ts";
 import { type LocalPartition, ReplicaReceiver, ReplicaSet, Replicator } from "../../../lib/replication/mod.ts";
@@ -168,10 +168,10 @@ export class ReplicaWorld {
   }
 
   /** The command arrives later, and the response as well. The response may be lost, and the command may arrive after the leader has given up. */
-  changeInSync(leader: NodeId, changes: readonly InSyncChange[]): Promise<readonly Row<PartitionImage>[]> {
+  changeInSync(leader: NodeId, changes: readonly InSyncChange[]): Promise<readonly Result<PartitionImage>[]> {
     return new Promise((resolve, reject) => {
       this.commands.push((isLate) => {
-        const run = () => this.run({ kind: "changeInSync", leader, changes }) as readonly Row<PartitionImage>[];
+        const run = () => this.run({ kind: "changeInSync", leader, changes }) as readonly Result<PartitionImage>[];
         if (isLate) {
           this.commands.push(run);
           return reject(new Error("the request is late"));

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { formatScript, parseScript, type Plan } from "../../../lib/sim/mod.ts";
-import { toyTier } from "../../support/sim/toy.ts";
+import { toySuite } from "../../support/sim/toy.ts";
 
 const plan: Plan = {
-  tier: "raft",
+  suite: "raft",
   seed: 7,
   horizonMs: 1500,
   nodes: 3,
@@ -18,7 +18,7 @@ const plan: Plan = {
 
 const TEXT = `{
   "why": "A vote was counted twice",
-  "tier": "raft",
+  "suite": "raft",
   "seed": 7,
   "horizonMs": 1500,
   "nodes": 3,
@@ -37,23 +37,23 @@ const TEXT = `{
 test("formatScript() writes one fault a line, and parseScript() reads the same plan back", () => {
   expect(formatScript({ why: "A vote was counted twice\n  at raft.ts", plan })).toBe(TEXT);
   expect(parseScript(TEXT)).toEqual({ why: "A vote was counted twice", plan });
-  const tier = toyTier();
+  const suite = toySuite();
   for (let seed = 1; seed < 50; seed++) {
-    const script = { why: "it does", plan: tier.plan(seed) };
+    const script = { why: "it does", plan: suite.plan(seed) };
     expect(parseScript(formatScript(script))).toEqual(script);
   }
 });
 
 describe("parseScript() names the invalid field:", () => {
   const damages: readonly (readonly [from: string | RegExp, to: string, message: string])[] = [
-    [/,\n {2}"tier"/, '\n  "tier"', "it is not valid JSON"],
+    [/,\n {2}"suite"/, '\n  "suite"', "it is not valid JSON"],
     [TEXT, "[]", "the file: must be an object"],
     ['"A vote was counted twice"', '" "', "why: must describe the violation"],
-    ['"raft"', '"rafts"', "tier: must be one of raft, peers, metadata, storage, broker"],
+    ['"raft"', '"rafts"', "suite: must be one of raft, peers, metadata, storage, broker"],
     ['"seed": 7', '"seed": -7', "seed: must be at least 0"],
     ['"seed": 7', '"seed": 7.5', "seed: must be a whole number"],
     ['"seed": 7,', "", "seed: missing"],
-    ['"seed": 7', '"sede": 7, "seed": 7', "sede: unknown field, must be one of why, tier"],
+    ['"seed": 7', '"sede": 7, "seed": 7', "sede: unknown field, must be one of why, suite"],
     ['"a": 0.5', '"a": "0.5"', "knobs.a: must be a number"],
     ['{ "a": 0.5, "b": 2 }', "[]", "knobs: must be an object with numbers as values"],
     ['"clients": 1', '"clients": null', "workloads[0].clients: must be a number"],

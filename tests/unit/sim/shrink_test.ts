@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { type Plan, shrink, violationKey } from "../../../lib/sim/mod.ts";
-import { toyTier } from "../../support/sim/toy.ts";
+import { toySuite } from "../../support/sim/toy.ts";
 
-const tier = toyTier({ windowMs: 40 });
+const suite = toySuite({ windowMs: 40 });
 
 async function failing(): Promise<{ readonly plan: Plan; readonly violation: string }> {
   for (let seed = 1;; seed++) {
-    const plan = tier.plan(seed);
-    const { violation } = tier.run(plan);
+    const plan = suite.plan(seed);
+    const { violation } = suite.run(plan);
     if (violation !== null && plan.faults.length > 10) return { plan, violation };
   }
 }
@@ -15,11 +15,11 @@ async function failing(): Promise<{ readonly plan: Plan; readonly violation: str
 test("shrink() keeps only what the failure needs: one kill, the operations before it, no knobs", async () => {
   const { plan, violation } = await failing();
   const steps: string[] = [];
-  const run = async (smaller: Plan) => tier.run(smaller).violation;
+  const run = async (smaller: Plan) => suite.run(smaller).violation;
   const shrunk = await shrink(plan, violation, { run, runsMax: 1000, onProgress: (step) => void steps.push(step) });
   expect(shrunk.finished).toBe(true);
   expect(shrunk.runs).toBeLessThan(200);
-  expect(tier.run(shrunk.plan).violation).toBe(shrunk.violation);
+  expect(suite.run(shrunk.plan).violation).toBe(shrunk.violation);
   const { faults, nodes, knobs, workloads, horizonMs } = shrunk.plan;
   expect(faults.map(({ kind }) => kind)).toEqual(["kill"]);
   expect(Number.isInteger(faults[0]!.at)).toBe(true);
@@ -43,11 +43,11 @@ test("shrink() ends after runsMax runs", async () => {
   let runs = 0;
   const run = async (smaller: Plan) => {
     runs++;
-    return tier.run(smaller).violation;
+    return suite.run(smaller).violation;
   };
   const shrunk = await shrink(plan, violation, { run, runsMax: 5 });
   expect([runs, shrunk.runs, shrunk.finished]).toEqual([5, 5, false]);
-  expect(tier.run(shrunk.plan).violation).toBe(shrunk.violation);
+  expect(suite.run(shrunk.plan).violation).toBe(shrunk.violation);
 });
 
 test("violationKey() leaves out numbers, UUIDs, record ids and stack traces", () => {

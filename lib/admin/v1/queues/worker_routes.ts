@@ -18,7 +18,7 @@ import { deliveryOf, receiptOf } from "./receipt.ts";
 const tag = "queues";
 const WAIT_MS_MAX = 20_000;
 /** Part of the request's time that it may wait. The rest is for reading. */
-const WAIT_SHARE = 3 / 4;
+const WAIT_FRACTION = 3 / 4;
 const EXAMPLE_RECEIPT = "q1Sh8FZDQ0eWn0mJzXw2vA.0.1042.5f0cQm1kTn2aZ8bXk9LwYg.7f1c8f3a";
 
 const Receive = z.strictObject({
@@ -101,7 +101,7 @@ function receiveRoute(api: Api, services: RegistryServices): void {
         throw error;
       });
       if (answer === null && body.waitMs > 0) {
-        const waitMs = Math.min(body.waitMs, Math.floor(leftMs() * WAIT_SHARE));
+        const waitMs = Math.min(body.waitMs, Math.floor(leftMs() * WAIT_FRACTION));
         answer = await polls.run(clientOf(caller), connection?.countMax ?? 0, () => take(waitMs));
       }
       if (connection?.closed.aborted || leftMs() <= 0) await member.releaseAll();

@@ -4,7 +4,7 @@ import type { Services } from "../../../broker/mod.ts";
 import { formatAddress } from "../../../config/mod.ts";
 import type { Planned } from "../../../controller/mod.ts";
 import { type NodeId, nodeId } from "../../../protocol/mod.ts";
-import { MOVE_REASONS, refusalBelowLevel, type Row, Spread, VERSION_LEVELS } from "../../../state/mod.ts";
+import { MOVE_REASONS, refusalBelowLevel, type Result, Spread, VERSION_LEVELS } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
 import { onCluster } from "../access.ts";
 import { lossOfRemoval } from "../losses/moves.ts";
@@ -149,7 +149,7 @@ export function removalRoutes(api: Api, { controller }: Services): void {
 }
 
 /** @throws {Refused} */
-function requireOk(row: Row<null> | null): void {
+function requireOk(row: Result<null> | null): void {
   if (row?.ok === false) throw new Refused(row.error, row.message);
 }
 

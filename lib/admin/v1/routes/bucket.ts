@@ -1,6 +1,6 @@
 /** Shows, verifies and restores from the bucket. The controller executes the operations. Source: decision 85. */
 import type { Bucket } from "../../../bucket/mod.ts";
-import type { Row } from "../../../state/mod.ts";
+import type { Result } from "../../../state/mod.ts";
 import { bucketSummary } from "../../bucket_summary.ts";
 import type { AdminContext } from "../../context.ts";
 import { problemOf } from "../../problem.ts";
@@ -30,7 +30,7 @@ function bucketOf({ bucket, services }: AdminContext): Bucket {
 }
 
 /** @throws {Refused} */
-function valueOf<T>(row: Row<T>): T {
+function valueOf<T>(row: Result<T>): T {
   if (!row.ok) throw new Refused(row.error, row.message);
   return row.value;
 }

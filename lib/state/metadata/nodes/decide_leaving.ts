@@ -1,7 +1,7 @@
 /** Starts and cancels the removal of nodes. The controller then moves their replicas and votes away (decision 58). */
 import type { NodeId } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
-import { done, type Refusal, refused, type Row } from "../commands.ts";
+import { done, type Refusal, refused, type Result } from "../commands.ts";
 import { changePartitions, withReplica } from "./decide_brokers.ts";
 import type { MetadataImage } from "../image.ts";
 import { originalReplicas, targetReplicas, withTarget } from "../partitions/moves.ts";
@@ -11,7 +11,7 @@ import type { MetadataState } from "../state.ts";
 import { growsWithCluster } from "../topic_name.ts";
 import { refusalBelowLevel, VERSION_LEVELS } from "../version_level.ts";
 
-type Decided = Decision<MetadataRecord, readonly [Row<null>]>;
+type Decided = Decision<MetadataRecord, readonly [Result<null>]>;
 
 const NAMES_MAX = 10;
 

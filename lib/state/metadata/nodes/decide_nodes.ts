@@ -1,19 +1,19 @@
 /** Changes the list of nodes: the processes that belong to the cluster, whether they are brokers, voters or both (decision 55). */
 import { type NodeId, nodeId, ZERO_UUID } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
-import { done, type NodeListToCreate, type NodeToJoin, type Refusal, refused, type Row } from "../commands.ts";
+import { done, type NodeListToCreate, type NodeToJoin, type Refusal, refused, type Result } from "../commands.ts";
 import type { MetadataImage, NodeImage } from "../image.ts";
 import type { MetadataRecord } from "../records.ts";
 import type { MetadataState } from "../state.ts";
 import { refusalBelowLevel, VERSION_LEVELS } from "../version_level.ts";
 
-type Decided<T> = Decision<MetadataRecord, readonly [Row<T>]>;
+type Decided<T> = Decision<MetadataRecord, readonly [Result<T>]>;
 
 /** Each node keeps connections to all others, so a longer list would use up their open files. */
 const NODES_MAX = 1_000;
 const ID_MAX = 2 ** 31 - 1;
 
-const unchanged = <T>(row: Row<T>): Decided<T> => ({ records: [], reply: [row] });
+const unchanged = <T>(row: Result<T>): Decided<T> => ({ records: [], reply: [row] });
 
 /** Stores the founders as the first nodes. Changes nothing if the list exists. */
 export function createNodeList(state: MetadataState, { originId, founders }: NodeListToCreate): Decided<null> {

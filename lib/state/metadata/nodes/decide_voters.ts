@@ -4,7 +4,7 @@
  */
 import { type NodeId, type Uuid, ZERO_UUID } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
-import { done, type Refusal, refused, type Row, type VoterToChange } from "../commands.ts";
+import { done, type Refusal, refused, type Result, type VoterToChange } from "../commands.ts";
 import type { MetadataImage } from "../image.ts";
 import type { MetadataRecord } from "../records.ts";
 import { refusalBelowLevel, VERSION_LEVELS } from "../version_level.ts";
@@ -19,7 +19,7 @@ export function changeVoter(
   image: MetadataImage,
   voters: readonly NodeId[],
   change: VoterToChange & { readonly isRetry?: boolean },
-): Decision<MetadataRecord, readonly [Row<null>]> {
+): Decision<MetadataRecord, readonly [Result<null>]> {
   if (change.isRetry && voters.includes(change.id) === change.isVoter) return { records: [], reply: [done(null)] };
   const refusal = refusalOfVoterChange(image, voters, change);
   if (refusal !== null) return { records: [], reply: [refusal] };

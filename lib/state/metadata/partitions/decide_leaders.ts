@@ -9,7 +9,7 @@ import {
   type MetadataCommand,
   type PartitionKey,
   refused,
-  type Row,
+  type Result,
 } from "../commands.ts";
 import { changePartitions, isActive } from "../nodes/decide_brokers.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../image.ts";
@@ -53,9 +53,9 @@ export function changeInSync(
   state: MetadataState,
   { leader, changes }: ChangeInSync,
   rules: MetadataRules,
-): Decision<MetadataRecord, readonly Row<PartitionImage>[]> {
+): Decision<MetadataRecord, readonly Result<PartitionImage>[]> {
   const changed = new ChangedPartitions();
-  const reply = changes.map((change): Row<PartitionImage> => {
+  const reply = changes.map((change): Result<PartitionImage> => {
     const topic = state.topicById(change.topicId);
     const partition = topic?.partitions[change.partition];
     if (topic === null || partition === undefined) return refused("UNKNOWN_TOPIC_ID", `There is no topic with id ${change.topicId}`);
@@ -88,7 +88,7 @@ export function changeInSync(
 const isSame = (one: readonly NodeId[], other: readonly NodeId[]): boolean =>
   one.length === other.length && one.every((id) => other.includes(id));
 
-function refusalOf(state: MetadataState, leader: NodeId, partition: PartitionImage, change: InSyncChange): Row<never> | null {
+function refusalOf(state: MetadataState, leader: NodeId, partition: PartitionImage, change: InSyncChange): Result<never> | null {
   if (partition.leader !== leader || partition.leaderEpoch !== change.leaderEpoch) {
     return refused("FENCED_LEADER_EPOCH", `Node ${leader} does not lead the partition in epoch ${change.leaderEpoch}`);
   }
@@ -143,20 +143,20 @@ export function electLeaders(
 }
 
 /** Returns the result of a preferred leader election that goes through the current leader of the partition. */
-export function preferredElectionResult({ topics }: MetadataImage, key: PartitionKey): Row<PartitionImage> {
+export function preferredElectionResult({ topics }: MetadataImage, key: PartitionKey): Result<PartitionImage> {
   const topic = topics.get(key.topic);
   const partition = topic?.partitions[key.partition];
   return partition === undefined ? unknown(key, topic) : notElected(partition, false, true);
 }
 
-function unknown({ topic, partition }: PartitionKey, image: TopicImage | undefined): Row<never> {
+function unknown({ topic, partition }: PartitionKey, image: TopicImage | undefined): Result<never> {
   return refused(
     "UNKNOWN_TOPIC_OR_PARTITION",
     image === undefined ? `No such topic as ${topic}` : `No such partition as ${topic}-${partition}`,
   );
 }
 
-function notElected(partition: PartitionImage, isUnclean: boolean, isRetry: boolean): Row<PartitionImage> {
+function notElected(partition: PartitionImage, isUnclean: boolean, isRetry: boolean): Result<PartitionImage> {
   const { leader, replicas } = partition;
   if (isUnclean ? leader !== -1 : leader === replicas[0]) {
     return isRetry ? done(partition) : refused("ELECTION_NOT_NEEDED", "Leader election not needed for topic partition.");

@@ -1,7 +1,7 @@
 /** Starts, replaces and cancels moves of partitions (KIP-455). The messages are Kafka's. The leader of each partition ends its move. */
 import type { NodeId } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
-import { done, type Reassignment, type Refusal, refused, type Row } from "../commands.ts";
+import { done, type Reassignment, type Refusal, refused, type Result } from "../commands.ts";
 import { ChangedPartitions } from "./decide_leaders.ts";
 import type { PartitionImage, TopicImage } from "../image.ts";
 import { isMoving, originalReplicas, withTarget } from "./moves.ts";
@@ -12,11 +12,11 @@ import type { MetadataState } from "../state.ts";
 export function reassignPartitions(
   state: MetadataState,
   reassignments: readonly Reassignment[],
-): Decision<MetadataRecord, readonly Row<PartitionImage>[]> {
+): Decision<MetadataRecord, readonly Result<PartitionImage>[]> {
   const changed = new ChangedPartitions();
   const seen = new Set<PartitionImage>();
   const placedByHand = new Set<TopicImage>();
-  const reply = reassignments.map((reassignment): Row<PartitionImage> => {
+  const reply = reassignments.map((reassignment): Result<PartitionImage> => {
     const topic = state.topics.get(reassignment.topic);
     if (topic === undefined) return refused("UNKNOWN_TOPIC_OR_PARTITION", `Unable to find a topic named ${reassignment.topic}.`);
     const name = `${topic.name}:${reassignment.partition}`;

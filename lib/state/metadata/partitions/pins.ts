@@ -1,6 +1,6 @@
 /** Pins the topics whose replicas a user has placed, so that automatic balancing does not undo this (decision 58). */
 import type { Decision } from "../../machine.ts";
-import { done, refused, type Row } from "../commands.ts";
+import { done, refused, type Result } from "../commands.ts";
 import type { MetadataImage, TopicImage } from "../image.ts";
 import type { MetadataRecord } from "../records.ts";
 import { refusalBelowLevel, VERSION_LEVELS, versionLevel } from "../version_level.ts";
@@ -11,7 +11,7 @@ export function pinRecords(image: MetadataImage, topics: Iterable<TopicImage>): 
   return [...topics].flatMap(({ topicId }) => image.pinned.has(topicId) ? [] : [{ type: "topicPinned", topicId, isPinned: true }]);
 }
 
-export function pinTopic(image: MetadataImage, name: string, isPinned: boolean): Decision<MetadataRecord, readonly [Row<null>]> {
+export function pinTopic(image: MetadataImage, name: string, isPinned: boolean): Decision<MetadataRecord, readonly [Result<null>]> {
   const action = `${isPinned ? "pin" : "unpin"} "${name}"`;
   const topicId = image.topics.get(name)?.topicId;
   if (topicId === undefined) return { records: [], reply: [refused("UNKNOWN_TOPIC_OR_PARTITION", `Cannot ${action}: it does not exist`)] };

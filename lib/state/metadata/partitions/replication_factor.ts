@@ -1,11 +1,11 @@
 /** Chooses the replicas that the partitions of a topic gain or lose when its replication factor changes. */
-import { done, type Reassignment, refused, type Row } from "../commands.ts";
+import { done, type Reassignment, refused, type Result } from "../commands.ts";
 import type { BrokerImage, MetadataImage, TopicImage } from "../image.ts";
 import { targetReplicas } from "./moves.ts";
 import { bestBroker, compareBrokers, least, spreadOf } from "./spread.ts";
 
 /** Returns the moves that give each partition `factor` replicas. They spread the replicas over the racks, and evenly over the brokers. */
-export function movesForReplicationFactor(image: MetadataImage, topic: TopicImage, factor: number): Row<readonly Reassignment[]> {
+export function movesForReplicationFactor(image: MetadataImage, topic: TopicImage, factor: number): Result<readonly Reassignment[]> {
   const usable = [...image.brokers.values()].filter(({ id, fenced }) => !fenced && !image.leaving.has(id)).sort((a, b) => a.id - b.id);
   const all = [...image.topics.values()].flatMap(({ partitions }) => partitions);
   const spreads = { topic: spreadOf(topic.partitions), cluster: spreadOf(all) };

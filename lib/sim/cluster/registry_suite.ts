@@ -1,23 +1,23 @@
-/** The faults of the cluster tier, with clients of the schema registry. `_schemas` is compacted many times in a run. */
+/** The faults of the cluster suite, with clients of the schema registry. `_schemas` is compacted many times in a run. */
 import { REGISTRY } from "../broker/knobs.ts";
 import { BrokerRun } from "../broker/run.ts";
-import type { Plan, Tier } from "../plan.ts";
+import type { Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { elections } from "../workloads/elections.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { registry } from "../workloads/registry.ts";
 import { registryContexts } from "../workloads/registry_contexts.ts";
-import { clusterTier } from "./tier.ts";
+import { clusterSuite } from "./suite.ts";
 
-export const registryTier: Tier = {
+export const registrySuite: Suite = {
   name: "registry",
 
   plan(seed: number): Plan {
-    const { knobs, workloads, faults, ...rest } = clusterTier.plan(seed);
+    const { knobs, workloads, faults, ...rest } = clusterSuite.plan(seed);
     const draws = new Draws(seed, "plan/registry");
     return {
       ...rest,
-      tier: "registry",
+      suite: "registry",
       knobs: {
         ...knobs,
         [REGISTRY]: 1,

@@ -4,21 +4,21 @@
  */
 import type { Deadline, Deadlines, Io } from "../io/mod.ts";
 
-export interface PatienceOptions {
+export interface DeadlineExtensionOptions {
   /** Tests the disk with an empty commit, unless its state is already known to be bad. Returns whether it has started the test. */
   readonly probe: () => boolean;
   /** Time in which the WAL reports a stall if the test hangs. */
   readonly probeMs: number;
 }
 
-export class Patience {
+export class DeadlineExtension {
   /** An `Io` whose new deadlines can be extended. */
   readonly io: Io;
-  readonly #options: PatienceOptions;
-  /** End of the latest period of patience. Infinity during such a period. */
+  readonly #options: DeadlineExtensionOptions;
+  /** End of the latest period without deadlines. Infinity during such a period. */
   #endedAt = -Infinity;
 
-  constructor(io: Io, options: PatienceOptions) {
+  constructor(io: Io, options: DeadlineExtensionOptions) {
     this.#options = options;
     const { deadlines } = io;
     const extensible: Deadlines = {
@@ -33,8 +33,8 @@ export class Patience {
   }
 
   /** Starts or ends a period in which no deadline passes. After its end, each pending operation gets its whole time limit again. */
-  set(isPatient: boolean): void {
-    this.#endedAt = isPatient ? Infinity : this.#endedAt === Infinity ? this.io.clock.mono() : this.#endedAt;
+  set(isExtended: boolean): void {
+    this.#endedAt = isExtended ? Infinity : this.#endedAt === Infinity ? this.io.clock.mono() : this.#endedAt;
   }
 
   #extensible({ op, at }: Deadline, budgetMs: number): Deadline {

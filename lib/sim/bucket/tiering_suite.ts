@@ -1,21 +1,21 @@
-/** The runs of the tier `bucket` with tiered storage: records leave the disks soon after their upload, and are read through tiny caches. */
-import type { Fault, Plan, Tier } from "../plan.ts";
+/** The runs of the suite `bucket` with tiered storage: records leave the disks soon after their upload, and are read through tiny caches. */
+import type { Fault, Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { atLeastOne, type Knobs } from "../workloads/knobs.ts";
 import { DISK_LOSSES } from "./site.ts";
-import { bucketTier } from "./tier.ts";
+import { bucketSuite } from "./suite.ts";
 import { BEGINNINGS } from "./tiered_topics.ts";
 
 /** With this reserve, a simulated disk is always short of space, but never full. */
 const LARGE_RESERVE_BYTES = 15 * 1024 ** 3;
 const FIRST_CRASH_MS = 1_500;
 
-export const tieringTier: Tier = {
+export const tieringSuite: Suite = {
   name: "tiering",
 
   plan(seed: number): Plan {
     const draws = new Draws(seed, "plan/tiering");
-    const base = bucketTier.plan(seed);
+    const base = bucketSuite.plan(seed);
     const [own, ...others] = base.workloads;
     const limit = draws.pick(["bytes", "bytes", "time", "space"] as const);
     const has = (...kinds: Fault["kind"][]) => base.faults.some(({ kind }) => kinds.includes(kind));
@@ -37,14 +37,14 @@ export const tieringTier: Tier = {
     };
     return {
       ...base,
-      tier: "tiering",
+      suite: "tiering",
       knobs: { ...base.knobs, ...drawSettings(draws, limit === "space") },
       workloads: [{ ...own!, knobs }, ...others],
       ...alternates && alternateCrashes(draws, base),
     };
   },
 
-  run: bucketTier.run,
+  run: bucketSuite.run,
 };
 
 const drawSettings = (draws: Draws, isShortOfSpace: boolean): Knobs => ({

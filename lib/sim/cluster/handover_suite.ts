@@ -5,7 +5,7 @@
 import { ALWAYS, FOUNDERS } from "../broker/knobs.ts";
 import { nodeName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import type { Fault, Plan, Tier, WorkloadPlan } from "../plan.ts";
+import type { Fault, Plan, Suite, WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { electionsWithAcksOne } from "../workloads/elections.ts";
 import { log } from "../workloads/log.ts";
@@ -19,7 +19,7 @@ const RECORDS_PER_PRODUCER = 400;
 /** Longest delay of a link. With much more, the controller would fence a node, and that change of leaders is not planned. */
 const DELAY_MS_MAX = 80;
 
-export const handoverTier: Tier = {
+export const handoverSuite: Suite = {
   name: "handover",
 
   plan(seed: number): Plan {
@@ -37,7 +37,7 @@ export const handoverTier: Tier = {
       ...nodes > FOUNDER_COUNT ? drawGuest(draws("guest"), nodes) : [],
     ];
     return {
-      tier: "handover",
+      suite: "handover",
       seed,
       horizonMs: HORIZON_MS,
       nodes,

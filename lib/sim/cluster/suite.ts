@@ -1,11 +1,11 @@
 /**
- * The simulation of a cluster (cluster tier): several complete brokers, each on its own machine, with the same clients as in the simulation
+ * The simulation of a cluster (cluster suite): several complete brokers, each on its own machine, with the same clients as in the simulation
  * of a single broker.
  */
 import { drawKnobs } from "../broker/knobs.ts";
 import { clientName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import { isReplacement, type Plan, type Tier, type WorkloadPlan } from "../plan.ts";
+import { isReplacement, type Plan, type Suite, type WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { firstBatches } from "../workloads/first_batches.ts";
 import { consumerGroups, consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
@@ -147,7 +147,7 @@ export function withRoom(knobs: Plan["knobs"]): Plan["knobs"] {
   return windowMin === undefined ? knobs : { ...knobs, "net.windowBytesMin": Math.max(windowMin, WINDOW_BYTES_MIN) };
 }
 
-export const clusterTier: Tier = {
+export const clusterSuite: Suite = {
   name: "cluster",
 
   plan(seed: number): Plan {
@@ -195,7 +195,7 @@ export function clusterPlan(seed: number, chosen: typeof KINDS[number] | "transa
   const allowsHttp = (kind === "log" || kind === "sequences") && !faults.some((fault) => fault.kind === "drift");
   if (allowsHttp && draws("http?").chance(HTTP_CHANCE)) workloads.push(httpCluster.plan(draws("http")));
   return withWrongClock({
-    tier: "cluster",
+    suite: "cluster",
     seed,
     horizonMs,
     nodes: situation.nodes,

@@ -1,15 +1,15 @@
-/** The runs of the cluster tier in a cluster that changes. It starts with one or three nodes, and the others join while faults happen. */
+/** The runs of the cluster suite in a cluster that changes. It starts with one or three nodes, and the others join while faults happen. */
 import { AUTOMATIC_IDS, CONTROLLERS_ONLY, FOUNDERS, LAST_NODE_MOVES, NON_VOTERS, SECURED } from "../broker/knobs.ts";
 import { clientName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import { type Fault, FORGETFUL_DISKS, type Plan, type Tier } from "../plan.ts";
+import { type Fault, FORGETFUL_DISKS, type Plan, type Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { httpCluster } from "../workloads/http_cluster.ts";
 import { imports } from "../workloads/imports.ts";
 import { drawBalanceKnobs, drawRemovals } from "./balancing.ts";
 import { moves } from "../workloads/moves.ts";
 import { drawClusterFaults } from "./draw_faults.ts";
-import { clusterTier } from "./tier.ts";
+import { clusterSuite } from "./suite.ts";
 import { drawVoterFaults } from "./voters.ts";
 
 const NODES_MAX = 9;
@@ -23,14 +23,14 @@ const ONE_FOUNDER_CHANCE = 0.25;
 /** Fraction of runs in which an administrator moves partitions. */
 const MOVES_CHANCE = 0.5;
 const CRASHED_JOINS_CHANCE = 0.4;
-/** Faults of the cluster tier that take data from a node. They need three copies of each record. */
+/** Faults of the cluster suite that take data from a node. They need three copies of each record. */
 const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", ...FORGETFUL_DISKS, "damage"]);
 
-export const elasticTier: Tier = {
+export const elasticSuite: Suite = {
   name: "elastic",
 
   plan(seed: number): Plan {
-    const base = clusterTier.plan(seed);
+    const base = clusterSuite.plan(seed);
     const { horizonMs } = base;
     const draws = (stream: string) => new Draws(seed, `plan/elastic/${stream}`);
     const founders = draws("founders").chance(ONE_FOUNDER_CHANCE) ? 1 : 3;
@@ -64,7 +64,7 @@ export const elasticTier: Tier = {
       workloads.push(needsCopies ? { ...plan, knobs: { ...plan.knobs, lowestMinInSync: 2 } } : plan);
     }
     const { "default.replication.factor": _, ...inherited } = base.knobs;
-    return { ...base, tier: "elastic", nodes, knobs: { ...inherited, ...knobs }, workloads, faults: faults.sort((a, b) => a.at - b.at) };
+    return { ...base, suite: "elastic", nodes, knobs: { ...inherited, ...knobs }, workloads, faults: faults.sort((a, b) => a.at - b.at) };
   },
 
   run: (plan, trace = false) => new BrokerRun(plan, trace).run(),

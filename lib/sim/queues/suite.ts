@@ -1,7 +1,7 @@
-/** The faults of the cluster tier, with a share group that reads the topic of another workload, and a topic with delayed records. */
+/** The faults of the cluster suite, with a share group that reads the topic of another workload, and a topic with delayed records. */
 import { BrokerRun } from "../broker/run.ts";
-import { clusterPlan } from "../cluster/tier.ts";
-import { type Fault, FORGETFUL_DISKS, type Plan, type Tier } from "../plan.ts";
+import { clusterPlan } from "../cluster/suite.ts";
+import { type Fault, FORGETFUL_DISKS, type Plan, type Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { elections } from "../workloads/elections.ts";
 import { moves } from "../workloads/moves.ts";
@@ -11,7 +11,7 @@ import { queues, SOURCES } from "./workload.ts";
 const LOSSES: ReadonlySet<Fault["kind"]> = new Set(["newDisk", ...FORGETFUL_DISKS, "damage"]);
 const CLOCK_OFF_MS_MAX = 30_000;
 
-export const queuesTier: Tier = {
+export const queuesSuite: Suite = {
   name: "queues",
 
   plan(seed: number): Plan {
@@ -31,7 +31,7 @@ export const queuesTier: Tier = {
     const knobs: Record<string, number> = { ...base.knobs, "group.share.min.record.lock.duration.ms": 1 };
     // The records of a producer whose clock is ahead are rightly delayed, and must become due before the run ends.
     if (own.knobs["delayMs"]! > 0 && knobs["clients.clockOffMs"]! > CLOCK_OFF_MS_MAX) knobs["clients.clockOffMs"] = CLOCK_OFF_MS_MAX;
-    return { ...base, tier: "queues", knobs, workloads, faults };
+    return { ...base, suite: "queues", knobs, workloads, faults };
   },
 
   run: (plan, trace = false) => new BrokerRun(plan, trace).run(),

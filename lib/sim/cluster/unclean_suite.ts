@@ -5,14 +5,14 @@
 import { drawKnobs } from "../broker/knobs.ts";
 import { clientName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import type { Fault, Plan, Tier } from "../plan.ts";
+import type { Fault, Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { replicaReads } from "../workloads/replica_reads.ts";
 import { unclean, UNCLEAN_MS } from "../workloads/unclean.ts";
 import { drawClusterFaults } from "./draw_faults.ts";
 import { drawBalancerKnobs, isBalanced } from "./load_balancer.ts";
-import { drawReplicationKnobs, withRoom } from "./tier.ts";
+import { drawReplicationKnobs, withRoom } from "./suite.ts";
 
 /** Time for the cluster to start and to create the topic. */
 const FIRST_ROUND_AT_MS = 1_500;
@@ -23,7 +23,7 @@ const ALONE_CHANCE = 0.8;
 /** Fraction of the runs without compaction that have a load balancer. Followers never serve reads of a compacted topic. */
 const BALANCED_CHANCE = 0.6;
 /**
- * Faults of the cluster tier that also happen here. Others could leave the former leader running without a connection to the controller.
+ * Faults of the cluster suite that also happen here. Others could leave the former leader running without a connection to the controller.
  * As the only in-sync replica, it would still acknowledge records after the election, as in Apache Kafka.
  */
 export const OTHER_FAULTS: ReadonlySet<Fault["kind"]> = new Set(["kill", "powerLoss", "stop", "reset", "syncFails", "writeFails"]);
@@ -48,7 +48,7 @@ function drawRounds(draws: Draws, replicas: number): readonly Fault[] {
   return faults;
 }
 
-export const uncleanTier: Tier = {
+export const uncleanSuite: Suite = {
   name: "unclean",
 
   plan(seed: number): Plan {
@@ -60,7 +60,7 @@ export const uncleanTier: Tier = {
     const balancer = workload.knobs["compactedKeys"] === 0 ? drawBalancerKnobs(seed, BALANCED_CHANCE) : {};
     const readers = isBalanced(balancer) ? [{ ...replicaReads.plan(draws("replica reads")), clients: replicas }] : [];
     return {
-      tier: "unclean",
+      suite: "unclean",
       seed,
       horizonMs: UNCLEAN_MS,
       nodes: situation.nodes,

@@ -1,25 +1,25 @@
-/** The runs of the cluster tier with a cluster secret, logins and ACLs. Users and ACLs change while the other workloads run. */
+/** The runs of the cluster suite with a cluster secret, logins and ACLs. Users and ACLs change while the other workloads run. */
 import { SECURED } from "../broker/knobs.ts";
 import { BrokerRun } from "../broker/run.ts";
-import type { Plan, Tier } from "../plan.ts";
+import type { Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { access } from "../workloads/access.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
-import { clusterTier, SNAPSHOT_ENTRIES } from "./tier.ts";
+import { clusterSuite, SNAPSHOT_ENTRIES } from "./suite.ts";
 
-/** Fraction of runs with frequent Raft snapshots, in addition to those of the cluster tier. */
+/** Fraction of runs with frequent Raft snapshots, in addition to those of the cluster suite. */
 const SNAPSHOTS_CHANCE = 0.5;
 
-export const accessTier: Tier = {
+export const accessSuite: Suite = {
   name: "access",
 
   plan(seed: number): Plan {
-    const { knobs, workloads, faults, ...rest } = clusterTier.plan(seed);
+    const { knobs, workloads, faults, ...rest } = clusterSuite.plan(seed);
     const draws = new Draws(seed, "plan/access");
     const snapshots = draws.chance(SNAPSHOTS_CHANCE) && { [SNAPSHOT_ENTRIES]: atLeastOne(draws.skewed(1, 20)) };
     return {
       ...rest,
-      tier: "access",
+      suite: "access",
       knobs: { ...knobs, ...snapshots, [SECURED]: 1 },
       workloads: [...workloads, access.plan(draws)],
       // With drifting clocks, a node may rely on an expired lease. DeleteAcls could then miss an ACL.

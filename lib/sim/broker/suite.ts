@@ -1,8 +1,8 @@
 /**
- * The simulation of a complete broker (broker tier): one node, started like the executable, with clients that use the real wire protocol.
+ * The simulation of a complete broker (broker suite): one node, started like the executable, with clients that use the real wire protocol.
  */
 import { loadAdmin } from "../../admin/mod.ts";
-import type { Plan, Tier } from "../plan.ts";
+import type { Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
 import { workloadOf, WORKLOADS } from "../workloads/mod.ts";
@@ -40,7 +40,7 @@ function withTimeToConnect(knobs: Plan["knobs"], workloads: Plan["workloads"]): 
   return delayMs === undefined ? knobs : { ...knobs, "net.delayMsMax": Math.min(delayMs, Math.min(...timeouts) / DELAYS_PER_REQUEST) };
 }
 
-export const brokerTier: Tier = {
+export const brokerSuite: Suite = {
   name: "broker",
 
   plan(seed: number): Plan {
@@ -55,7 +55,7 @@ export const brokerTier: Tier = {
     const clients = Array.from({ length: machines }, (_, at) => clientName(at + 1));
     const horizonMs = workloads.some(({ kind }) => GROUP_KINDS.has(kind)) ? GROUPS_HORIZON_MS : HORIZON_MS;
     return {
-      tier: "broker",
+      suite: "broker",
       seed,
       horizonMs,
       nodes: 1,

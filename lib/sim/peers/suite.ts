@@ -3,13 +3,13 @@
  * Additional faults reset, slow down or silently drop connections.
  */
 import { METADATA } from "../metadata/member.ts";
-import type { Fault, Plan, Tier } from "../plan.ts";
+import type { Fault, Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { LEDGER } from "../raft/ledger_member.ts";
 import { runRaft } from "../raft/run.ts";
 import { planRaft } from "../raft/swarm.ts";
 
-const METADATA_SHARE = 0.2;
+const METADATA_FRACTION = 0.2;
 /** Settings that make the network duplicate or reorder messages. They do not apply to TCP, which delivers bytes once and in order. */
 const NOT_TCP: ReadonlySet<string> = new Set(["duplicates", "reorder", "stray", "strayMs"]);
 
@@ -17,7 +17,7 @@ function planPeers(seed: number): Plan {
   const plan = planRaft(seed);
   const draws = new Draws(seed, "plan/peers");
   const knobs = Object.fromEntries(Object.entries(plan.knobs).filter(([name]) => !NOT_TCP.has(name)));
-  if (draws.chance(METADATA_SHARE)) knobs["metadata"] = 1;
+  if (draws.chance(METADATA_FRACTION)) knobs["metadata"] = 1;
   // Opening a connection takes three message delays. Limit the delay, so that an election timeout is longer than that.
   if (knobs["delayMs"] !== undefined) knobs["delayMs"] = Math.min(knobs["delayMs"], knobs["heartbeatMs"]! / 5);
   // Lose fewer packets than in simulations without TCP, because each lost one delays its whole connection by 200 ms or more.
@@ -26,7 +26,7 @@ function planPeers(seed: number): Plan {
   if (draws.chance(0.3)) knobs["queueMessagesMax"] = 1 + draws.below(4);
   if (draws.chance(0.3)) knobs["queueBytesMax"] = Math.ceil(draws.skewed(1, 1_000));
   const isFlapping = knobs["flap"] !== undefined;
-  return { ...plan, tier: "peers", knobs, faults: isFlapping ? plan.faults : [...plan.faults, ...netFaults(draws, plan)] };
+  return { ...plan, suite: "peers", knobs, faults: isFlapping ? plan.faults : [...plan.faults, ...netFaults(draws, plan)] };
 }
 
 function netFaults(draws: Draws, { nodes, horizonMs }: Plan): readonly Fault[] {
@@ -50,7 +50,7 @@ function netFaults(draws: Draws, { nodes, horizonMs }: Plan): readonly Fault[] {
   return faults;
 }
 
-export const peersTier: Tier = {
+export const peersSuite: Suite = {
   name: "peers",
   plan: planPeers,
   run: (plan, trace) => runRaft(plan.knobs["metadata"] === 1 ? METADATA : LEDGER, plan, trace),

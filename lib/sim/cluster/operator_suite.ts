@@ -5,13 +5,13 @@
 import { drawKnobs } from "../broker/knobs.ts";
 import { clientName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import type { Fault, Plan, ReplacementFault, Tier } from "../plan.ts";
+import type { Fault, Plan, ReplacementFault, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { atLeastOne } from "../workloads/knobs.ts";
 import { unclean, UNCLEAN_MS } from "../workloads/unclean.ts";
 import { drawClusterFaults, drawMaintenance } from "./draw_faults.ts";
-import { drawReplicationKnobs, withRoom } from "./tier.ts";
-import { OTHER_FAULTS } from "./unclean_tier.ts";
+import { drawReplicationKnobs, withRoom } from "./suite.ts";
+import { OTHER_FAULTS } from "./unclean_suite.ts";
 
 const REPLICAS = 3;
 const FIRST_AT_MS = 1_500;
@@ -32,7 +32,7 @@ function drawIncident(draws: Draws): readonly Fault[] {
   return [bad, ...drawMaintenance(draws, failure, { horizonMs: UNCLEAN_MS, nodes: REPLICAS, clients: [] })];
 }
 
-export const operatorTier: Tier = {
+export const operatorSuite: Suite = {
   name: "operator",
 
   plan(seed: number): Plan {
@@ -47,7 +47,7 @@ export const operatorTier: Tier = {
       ...others.filter(({ kind }) => OTHER_FAULTS.has(kind)),
     ];
     return {
-      tier: "operator",
+      suite: "operator",
       seed,
       horizonMs: UNCLEAN_MS,
       nodes,

@@ -1,7 +1,7 @@
 /**
  * Entry point of the storage simulation, which runs one node's write-ahead log and partition logs on a simulated disk, without a network.
  */
-import type { Fault, Plan, RunResult, Tier, WorkloadPlan } from "../plan.ts";
+import type { Fault, Plan, RunResult, Suite, WorkloadPlan } from "../plan.ts";
 import { Violation } from "../world.ts";
 import { watchAccounts } from "./storage_invariants.ts";
 import { Chores } from "./chores.ts";
@@ -20,7 +20,7 @@ const CONVERGE_MS = 120_000;
 /** Maximum time that a crash is delayed in order to interrupt a disk write. If no write starts by then, the crash happens anyway. */
 const AIM_MS = 400;
 
-export const storageTier: Tier = { name: "storage", plan: planOf, run: (plan, trace) => runStorage(plan, trace === true) };
+export const storageSuite: Suite = { name: "storage", plan: planOf, run: (plan, trace) => runStorage(plan, trace === true) };
 
 function runStorage(plan: Plan, trace: boolean): RunResult {
   const run = new StorageRun(plan);
@@ -168,7 +168,7 @@ function happen(run: StorageRun, fault: Fault): void {
     case "lostCheckpoint":
     case "clientPause":
     case "clientDrift":
-      throw new Violation(`The storage tier does not support the fault "${fault.kind}"`);
+      throw new Violation(`The storage suite does not support the fault "${fault.kind}"`);
     default:
       return disk.apply(fault);
   }

@@ -5,7 +5,7 @@
 import { ALWAYS } from "../broker/knobs.ts";
 import { nodeName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import type { Fault, Plan, Tier } from "../plan.ts";
+import type { Fault, Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import {
   LARGE_LOST_AT_MS,
@@ -73,7 +73,7 @@ function largePacketsPlan(seed: number): Plan {
   const draws = new Draws(seed, "plan/large packets");
   const faults = dropLarge(draws, NODES, LARGE_LOST_AT_MS - draws.below(2_000), STEADY_MS);
   const workloads = [steadyWithLargeRecords.plan(draws)];
-  return { tier: "failover", seed, horizonMs: STEADY_MS, nodes: NODES, knobs: { ...ALWAYS, "net.lossShare": 0 }, workloads, faults };
+  return { suite: "failover", seed, horizonMs: STEADY_MS, nodes: NODES, knobs: { ...ALWAYS, "net.lossShare": 0 }, workloads, faults };
 }
 
 const FAULTS: readonly Make[] = [
@@ -94,7 +94,7 @@ function drawFaults(draws: Draws): readonly Fault[] {
   return faults;
 }
 
-export const failoverTier: Tier = {
+export const failoverSuite: Suite = {
   name: "failover",
 
   plan(seed: number): Plan {
@@ -105,7 +105,7 @@ export const failoverTier: Tier = {
     const workload = steady.plan(new Draws(seed, "plan/steady"));
     const patient = isBalanced(balancer) && !faults.some(({ kind }) => SILENT_FAULTS.has(kind)) ? PATIENT : null;
     return {
-      tier: "failover",
+      suite: "failover",
       seed,
       horizonMs: STEADY_MS,
       nodes: NODES,

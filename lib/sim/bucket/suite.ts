@@ -1,8 +1,8 @@
-/** The faults of the cluster tier and of an object store, for a cluster that copies itself to a bucket and is restored from it. */
+/** The faults of the cluster suite and of an object store, for a cluster that copies itself to a bucket and is restored from it. */
 import { REGISTRY, SECURED } from "../broker/knobs.ts";
 import { BALANCED } from "../cluster/load_balancer.ts";
-import { clusterPlan } from "../cluster/tier.ts";
-import type { Fault, Plan, Tier, WorkloadPlan } from "../plan.ts";
+import { clusterPlan } from "../cluster/suite.ts";
+import type { Fault, Plan, Suite, WorkloadPlan } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { elections } from "../workloads/elections.ts";
 import { atLeastOne, type Knobs } from "../workloads/knobs.ts";
@@ -14,7 +14,7 @@ import { appliesTo, DISK_LOSSES, isForgetful } from "./site.ts";
 /** Packet loss continues during a restore. With more, the nodes lose their connections too often to finish it. */
 const LOSS_SHARE_MAX = 0.02;
 
-export const bucketTier: Tier = {
+export const bucketSuite: Suite = {
   name: "bucket",
 
   plan(seed: number): Plan {
@@ -39,13 +39,13 @@ export const bucketTier: Tier = {
     if (knobs["net.lossShare"]! > LOSS_SHARE_MAX) knobs["net.lossShare"] = LOSS_SHARE_MAX;
     const mistake = drawMistake(new Draws(seed, "plan/bucket/mistake"));
     const workloads = [{ ...own, knobs: { ...own.knobs, mistake, ...drawAbsences(new Draws(seed, "plan/bucket/absences")) } }, ...others];
-    return { tier: "bucket", seed, horizonMs, nodes, knobs: without(knobs, UNSUITABLE), workloads, faults };
+    return { suite: "bucket", seed, horizonMs, nodes, knobs: without(knobs, UNSUITABLE), workloads, faults };
   },
 
   run: (plan, trace = false) => new BucketRun(plan, trace).run(),
 };
 
-/** Knobs of the cluster tier that need its load balancer, or its number of nodes or clients. */
+/** Knobs of the cluster suite that need its load balancer, or its number of nodes or clients. */
 const UNSUITABLE = [
   BALANCED,
   "default.replication.factor",

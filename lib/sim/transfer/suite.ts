@@ -1,8 +1,8 @@
-/** The faults of the cluster tier, with backups, restores or a mirror between the cluster and a single node beside it. */
+/** The faults of the cluster suite, with backups, restores or a mirror between the cluster and a single node beside it. */
 import { clientName } from "../broker/names.ts";
 import { BrokerRun } from "../broker/run.ts";
-import { clusterTier } from "../cluster/tier.ts";
-import type { Fault, Plan, Tier } from "../plan.ts";
+import { clusterSuite } from "../cluster/suite.ts";
+import type { Fault, Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { cleanupKnobs } from "./side_node.ts";
 import { transfer } from "./workload.ts";
@@ -13,15 +13,15 @@ import { transfer } from "./workload.ts";
  */
 const applies = (fault: Fault): boolean => fault.kind !== "drift" && !(fault.kind === "clientPause" && fault.machine === clientName(1));
 
-export const transferTier: Tier = {
+export const transferSuite: Suite = {
   name: "transfer",
 
   plan(seed: number): Plan {
-    const { knobs, faults, ...rest } = clusterTier.plan(seed);
+    const { knobs, faults, ...rest } = clusterSuite.plan(seed);
     const workload = transfer.plan(new Draws(seed, "plan/transfer"));
     return {
       ...rest,
-      tier: "transfer",
+      suite: "transfer",
       knobs: { ...knobs, ...cleanupKnobs(workload.knobs, workload.knobs["sideIsSource"] === 0) },
       workloads: [workload],
       faults: faults.filter(applies),

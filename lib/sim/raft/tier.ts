@@ -1,7 +1,0 @@
-/** The simulation of Raft (raft tier): runs the real Raft code on three or five nodes, with a simulated network and simulated disks. */
-import type { Tier } from "../plan.ts";
-import { LEDGER } from "./ledger_member.ts";
-import { runRaft } from "./run.ts";
-import { planRaft } from "./swarm.ts";
-
-export const raftTier: Tier = { name: "raft", plan: planRaft, run: (plan, trace) => runRaft(LEDGER, plan, trace) };

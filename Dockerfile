@@ -1,7 +1,7 @@
 # Builds the executable and an image with a minimal Debian.
 #   docker build -t barnabas .
 #   docker run --rm -p 9092:9092 -p 127.0.0.1:9644:9644 -v barnabas:/var/lib/barnabas barnabas
-# Arguments after the image name are flags of `barnabas serve`. The image accepts the KAFKA_* variables of the apache/kafka image. See docs/deploy.md.
+# Arguments after the image name are flags of `barnabas serve`. The image accepts the KAFKA_* variables of the apache/kafka image. See docs/operate/deploy.md.
 FROM node:22-bookworm-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./

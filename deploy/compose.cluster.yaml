@@ -2,7 +2,7 @@
 #   docker build -t barnabas .
 #   docker compose -f deploy/compose.cluster.yaml up --wait
 # Containers of this project connect to kafka-1:19092,kafka-2:19092,kafka-3:19092, programs on the host to localhost:9092,localhost:9093,localhost:9094.
-# All listeners require TLS and logins. docs/deploy.md shows how to log in as the first user.
+# All listeners require TLS and logins. docs/operate/deploy.md shows how to log in as the first user.
 x-environment: &environment
   # The same list on all brokers. Port 9192 is only for the other brokers.
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka-1:9192,2@kafka-2:9192,3@kafka-3:9192
@@ -11,7 +11,7 @@ x-environment: &environment
   # For commands in the containers, for example: docker compose -f deploy/compose.cluster.yaml exec kafka-1 barnabas topic list
   BARNABAS_BOOTSTRAP: kafka-1:19092,kafka-2:19092,kafka-3:19092
   BARNABAS_COMMAND_CONFIG: /etc/barnabas/secrets/client.properties
-  # For a copy of the cluster in a bucket, set these in your shell. See docs/bucket.md.
+  # For a copy of the cluster in a bucket, set these in your shell. See docs/operate/bucket.md.
   BARNABAS_BUCKET_URL:
   BARNABAS_BUCKET_RESTORE:
   BARNABAS_BUCKET_RESTORE_COPY:

@@ -1,4 +1,4 @@
-# Three brokers that replicate all data, for programs in the cluster: barnabas.NAMESPACE.svc:9092. Any one of them may fail. See docs/deploy.md.
+# Three brokers that replicate all data, for programs in the cluster: barnabas.NAMESPACE.svc:9092. Any one of them may fail. See docs/operate/deploy.md.
 # Needs Kubernetes 1.28 or newer. All listeners require TLS and logins, so create the secrets first:
 #   barnabas secrets init secrets
 #   kubectl create secret generic barnabas --from-file=secrets

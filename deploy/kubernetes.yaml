@@ -1,4 +1,4 @@
-# One broker with a volume, for programs in the cluster: barnabas.NAMESPACE.svc:9092. See docs/deploy.md.
+# One broker with a volume, for programs in the cluster: barnabas.NAMESPACE.svc:9092. See docs/operate/deploy.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -27,7 +27,8 @@ import {
   type WorkerApi,
   type WorkerOptions,
 } from "./client/mod.ts";
-import { type Deadline, invariant, type Io } from "./io/mod.ts";
+import { invariant } from "./base/mod.ts";
+import type { Deadline, Io } from "./io/mod.ts";
 import { createClientIo } from "./io/real/mod.ts";
 
 export type Producer = ProducerApi;

@@ -1,4 +1,4 @@
-/** `bun scripts/cli_page.ts`: generates docs/cli.md from the command declarations. A test checks that the page is up to date. */
+/** `bun scripts/cli_page.ts`: generates docs/reference/cli.md from the command declarations. A test checks that the page is up to date. */
 import { COMMANDS } from "../lib/cli/commands.ts";
 import { type Command, flagsOf, isGroup } from "../lib/cli/framework/declare.ts";
 import { EXIT_CODES } from "../lib/cli/framework/exit.ts";
@@ -22,7 +22,7 @@ export async function cliPage(): Promise<string> {
 - Commands that can lose data name the cluster and the loss, and ask for confirmation on a terminal. Without a terminal they need \`--yes\`.
 - \`--bootstrap\` (or \`--bootstrap-server\`), \`BARNABAS_BOOTSTRAP\` or a profile selects the cluster for every command. The default is 127.0.0.1:9092. Name several nodes, and any of them may be down.
 - Settings for times and sizes may have units: \`retention.ms=7d\`, \`segment.bytes=1GiB\`.
-- Commands that connect take TLS and logins from \`--command-config FILE\`, \`--profile NAME\` and \`--command-property NAME=VALUE\`: see [secured clusters](security/clients.md).
+- Commands that connect take TLS and logins from \`--command-config FILE\`, \`--profile NAME\` and \`--command-property NAME=VALUE\`: see [secured clusters](../operate/security/clients.md).
 - Every command has \`--help\`. \`barnabas completion SHELL\` prints a completion script.
 
 This page is generated from the source code by \`scripts/cli_page.ts\`.
@@ -63,4 +63,4 @@ const sentence = (text: string): string => `${text[0]!.toUpperCase()}${text.slic
 const cell = (text: string): string => text.replaceAll("|", "\\|").replaceAll("<", "&lt;").replaceAll("*", "\\*");
 const code = (text: string): string => `\`${text.replaceAll("|", "\\|")}\``;
 
-if (import.meta.main) await Bun.write(new URL("../docs/cli.md", import.meta.url), await cliPage());
+if (import.meta.main) await Bun.write(new URL("../docs/reference/cli.md", import.meta.url), await cliPage());

@@ -1,5 +1,5 @@
 /**
- * Writes `docs/compatibility.md`: `bun run scripts/compatibility_page.ts`. The table of APIs comes from the broker's handlers and from
+ * Writes `docs/reference/compatibility.md`: `bun run scripts/compatibility_page.ts`. The table of APIs comes from the broker's handlers and from
  * `tests/compat/seen.json`, which `bun tests/compat/run.ts --record` updates. A test checks that the page is up to date.
  */
 import { HANDLERS } from "../lib/broker/mod.ts";
@@ -113,7 +113,7 @@ confluent-kafka for Python, \`@confluentinc/schemaregistry\`, \`@kafkajs/conflue
 | \`@confluentinc/schemaregistry\` 1.10.1 | 21 of 23 pass. The other two expect replies with fewer fields, and also fail with Confluent Schema Registry 8.3.1 |
 | confluent-kafka-go 2.15.0 | \`TestClient\` passes (only in \`.ci/run --long\`) |
 
-[The registry's page](schemas.md#differences-from-confluents-registry) lists the differences from Confluent's registry.
+[The registry's page](../develop/schemas.md#differences-from-confluents-registry) lists the differences from Confluent's registry.
 
 ## APIs and versions
 
@@ -123,7 +123,7 @@ consuming with all compression types, transactions, consumer groups, share group
 did not use the API.
 
 The tests also run franz-go's own test suite, and compare the replies of Apache Kafka 4.4.0 and Barnabas field by field.
-[Decision 14](decisions/14_answers_unlike_kafkas.md) lists the deliberate differences, and [limits](limits.md) the missing features.
+[Decision 14](../decisions/14_answers_unlike_kafkas.md) lists the deliberate differences, and [limits](limits.md) the missing features.
 `;
 
 /** Formats `[3, 4, 5, 8]` as "3-5, 8". */
@@ -151,5 +151,5 @@ ${rows.join("\n")}
 }
 
 if (import.meta.main) {
-  await Bun.write("docs/compatibility.md", compatibilityPage(await Bun.file("tests/compat/seen.json").json() as Seen));
+  await Bun.write("docs/reference/compatibility.md", compatibilityPage(await Bun.file("tests/compat/seen.json").json() as Seen));
 }

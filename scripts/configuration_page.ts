@@ -1,4 +1,4 @@
-/** Generates `docs/configuration.md` from the declarations in `lib/config`: `bun run scripts/configuration_page.ts`. A test checks that the page is up to date. */
+/** Generates `docs/reference/configuration.md` from the declarations in `lib/config`: `bun run scripts/configuration_page.ts`. A test checks that the page is up to date. */
 import { readFileSync } from "node:fs";
 import {
   brokerChapters,
@@ -27,7 +27,7 @@ ${PRECEDENCE}. Settings marked as live can also be changed on a running broker. 
 - **File**: \`--config FILE\`, a \`server.properties\` with Java's syntax.
 - **Installation**: \`--default NAME=VALUE\`, for images and packages.
 
-Passwords and keys are refused in flags. They can [come from files](security.md#secrets).
+Passwords and keys are refused in flags. They can [come from files](../operate/security.md#secrets).
 
 The broker validates every value before it starts, including overridden ones, and reports all problems together. It refuses unknown flags, and logs
 unknown names from other sources as ignored. It refuses those that look as if they define a cluster, a listener or security.
@@ -93,4 +93,4 @@ export function configurationPage(): string {
     .join("\n");
 }
 
-if (import.meta.main) await Bun.write("docs/configuration.md", configurationPage());
+if (import.meta.main) await Bun.write("docs/reference/configuration.md", configurationPage());

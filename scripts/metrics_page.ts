@@ -1,4 +1,4 @@
-/** `bun scripts/metrics_page.ts`: generates docs/metrics.md from `lib/telemetry/contract.ts`. A test checks that the page is up to date. */
+/** `bun scripts/metrics_page.ts`: generates docs/reference/metrics.md from `lib/telemetry/contract.ts`. A test checks that the page is up to date. */
 import { type Metric, METRICS } from "../lib/telemetry/contract.ts";
 
 const HEAD = `# Metrics
@@ -32,4 +32,4 @@ ${Object.values<Metric>(METRICS).map(row).join("\n")}
 `;
 }
 
-if (import.meta.main) await Bun.write("docs/metrics.md", metricsPage());
+if (import.meta.main) await Bun.write("docs/reference/metrics.md", metricsPage());

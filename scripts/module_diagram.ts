@@ -2,7 +2,7 @@
 import { type Module, MODULES } from "../tests/tidy/modules.ts";
 
 /** Single files that would only add arrows. */
-const OMITTED = ["invariant", "version"];
+const OMITTED = ["base", "version"];
 
 /** Returns a Mermaid diagram of the modules. Leaves out each arrow that follows from a chain of others. */
 export function moduleDiagram(modules: Readonly<Record<string, Module>> = MODULES): string {

@@ -57,7 +57,7 @@ jobs:
         run: |
           version=${GITHUB_REF_NAME#v} image=ghcr.io/${GITHUB_REPOSITORY,,}
           docker login ghcr.io -u "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          # Testcontainers needs the tag that starts with 8: see docs/testcontainers.md.
+          # Testcontainers needs the tag that starts with 8: see docs/develop/testcontainers.md.
           docker buildx imagetools create -t "$image:$version" -t "$image:8.$version" -t "$image:latest" "$image:$version-amd64" "$image:$version-arm64"
           awk -v version="$version" '/^## / { found = $2 == version; next } found' CHANGELOG.md >dist/notes.md
           gh release create "$GITHUB_REF_NAME" --verify-tag --title "Barnabas $version" --notes-file dist/notes.md dist/release/*

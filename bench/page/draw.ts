@@ -35,7 +35,7 @@ const SECTIONS: Readonly<Record<Metric, { readonly title: string; readonly unit:
     title: "Failover",
     unit: "seconds",
     text:
-      "The longest wait of a producer after one of three nodes is killed. Both brokers have their default timeouts. Kafka waits for `broker.session.timeout.ms` (9 s), and a lower value shortens its failover. Barnabas reacts to the closed connections, so this is its best case: [a frozen node takes longer](failover.md).",
+      "The longest wait of a producer after one of three nodes is killed. Both brokers have their default timeouts. Kafka waits for `broker.session.timeout.ms` (9 s), and a lower value shortens its failover. Barnabas reacts to the closed connections, so this is its best case: [a frozen node takes longer](../operate/failover.md).",
   },
   "queue-throughput": {
     title: "Queue throughput",
@@ -139,7 +139,7 @@ ${factList(facts)}
 
 ${sectionsOf(rows, "###", files)}`;
 
-/** Returns the text of each file by its path below docs. */
+/** Returns the text of each file by its path below docs/reference. */
 export function filesOf({ facts, rows }: Results, queues?: Results): ReadonlyMap<string, string> {
   const files = new Map<string, string>();
   const page = `# Performance beside Apache Kafka

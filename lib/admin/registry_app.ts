@@ -1,7 +1,8 @@
 /** Serves Confluent's REST API of the schema registry. Each node answers reads, and forwards changes to the leader of `_schemas`. */
 import { type Context, Hono } from "hono";
 import { ANONYMOUS, auditChange, type Call, isUnexpected } from "../broker/mod.ts";
-import { InvariantBroken, stopIfBroken } from "../io/mod.ts";
+import { InvariantBroken } from "../base/mod.ts";
+import { stopIfBroken } from "../io/mod.ts";
 import { InvalidSchema } from "../formats/mod.ts";
 import type { RegistryServices } from "../registry/mod.ts";
 import {

@@ -5,7 +5,7 @@
 import { parse, serialize } from "hono/utils/cookie";
 import { type Identity, type LoggedIn, NO_GROUPS, NODE_CALLER, type Services } from "../broker/mod.ts";
 import { adminProtocolOf, usesTls } from "../config/mod.ts";
-import { InvariantBroken } from "../io/mod.ts";
+import { InvariantBroken } from "../base/mod.ts";
 import { hash } from "../protocol/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { forwardHttp } from "./forwarding.ts";

@@ -8,7 +8,8 @@
  * Source: the error handling of Kafka's clients and group coordinator, HAZARDS W1.
  */
 import { CommandTooLarge, NotController } from "../controller/mod.ts";
-import { Closed, DeadlineExceeded, InvariantBroken, IoFailed, Overloaded } from "../io/mod.ts";
+import { InvariantBroken } from "../base/mod.ts";
+import { Closed, DeadlineExceeded, IoFailed, Overloaded } from "../io/mod.ts";
 import type { KafkaErrorName } from "../protocol/mod.ts";
 import { RecordsNotDeletable } from "../replication/mod.ts";
 import { CorruptLog, DiskFull, OffsetOutOfRange, RecordsUnavailable, StorageFailed } from "../storage/mod.ts";

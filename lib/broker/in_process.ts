@@ -1,5 +1,6 @@
 /** Passes the requests of the HTTP API and of the embedded broker to the handlers of Kafka's APIs, without a socket and without encoding. */
-import { type BufferRef, InvariantBroken, IoFailed, stopIfBroken, unpooled } from "../io/mod.ts";
+import { InvariantBroken } from "../base/mod.ts";
+import { type BufferRef, IoFailed, stopIfBroken, unpooled } from "../io/mod.ts";
 import { type Execute, NO_ADDRESS } from "./call.ts";
 import { apiFamilyOf, kafkaErrorOf } from "./error_mapping.ts";
 import { OWN_CONNECTION_ID } from "./forwarding/messages.ts";

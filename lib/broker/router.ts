@@ -2,7 +2,8 @@
  * Decodes requests, calls their handlers and encodes the responses. Decides when a request may start, so that the requests of a connection
  * take effect in order (docs/decisions/19_request_order.md). Contains no code for specific APIs. Source: HAZARDS N4, N6, N7.
  */
-import { type BufferRef, type Deadline, DeadlineExceeded, EXIT_SOFTWARE, invariant, InvariantBroken, type Piece } from "../io/mod.ts";
+import { invariant, InvariantBroken } from "../base/mod.ts";
+import { type BufferRef, type Deadline, DeadlineExceeded, EXIT_SOFTWARE, type Piece } from "../io/mod.ts";
 import {
   DecodeError,
   decodePart,

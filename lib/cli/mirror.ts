@@ -18,7 +18,7 @@ export const mirrorCommand = command({
   name: "mirror",
   summary: "copy another Kafka cluster into this one, and keep following it",
   details: `Copies topics with their settings, committed records and group offsets. Records keep their offsets, so consumers continue
-where they were. Only reads the source. After an interruption, run it again. See docs/mirror.md.`,
+where they were. Only reads the source. After an interruption, run it again. See docs/operate/mirror.md.`,
   connects: true,
   json: "one line for each status: topicCount, partitionCount, recordCount, lag, failures, problems, gaps, schemas",
   flags: {

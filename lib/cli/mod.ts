@@ -1,6 +1,6 @@
 /** Public API of `cli`: finds a command, runs it, and ends the process with its exit code. */
 import type { HostProcess } from "../io/real/process.ts";
-import { suggestion } from "../protocol/mod.ts";
+import { suggestion } from "../base/mod.ts";
 import { COMMANDS } from "./commands.ts";
 import { type Command, type CommandGroup, isGroup } from "./framework/declare.ts";
 import { endOf } from "./framework/errors.ts";

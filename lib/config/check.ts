@@ -1,5 +1,6 @@
 /** Validates changes of settings. Error messages name the setting, the given value and the accepted values. */
-import { parseInt64, suggestion } from "../protocol/mod.ts";
+import { suggestion } from "../base/mod.ts";
+import { parseInt64 } from "../protocol/mod.ts";
 import type { ConfigResourceType } from "../state/metadata/image.ts";
 import { brokerSettingOf, settingsOf } from "./names.ts";
 import { formatValue, parseValue } from "./setting.ts";

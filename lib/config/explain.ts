@@ -1,8 +1,9 @@
 /**
  * Describes settings for users: meaning, accepted values, ways to set them, and the effective value. Used by the command `config explain`
- * and by docs/configuration.md.
+ * and by docs/reference/configuration.md.
  */
-import { INT64_MAX, suggestion } from "../protocol/mod.ts";
+import { suggestion } from "../base/mod.ts";
+import { INT64_MAX } from "../protocol/mod.ts";
 import { brokerSettings } from "./broker_settings.ts";
 import { sourcesOf } from "./describe.ts";
 import { clientMetricsSettings, groupSettings } from "./group_settings.ts";

@@ -3,7 +3,7 @@
  * Precedence, highest first: flags, environment, properties file, defaults of the container image or package, built-in defaults.
  */
 import { unsupportedRule } from "./unsupported_settings.ts";
-import { suggestion } from "../protocol/mod.ts";
+import { suggestion } from "../base/mod.ts";
 import { brokerSettingByName, brokerSettingOf, similarNames, topicSettingByName } from "./names.ts";
 import { NodeSettings } from "./node_settings.ts";
 import { settingProblems, settingWarnings } from "./relations.ts";

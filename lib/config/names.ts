@@ -1,5 +1,5 @@
 /** Finds settings by name, and detects misspelled names. */
-import { editDistance } from "../protocol/mod.ts";
+import { editDistance } from "../base/mod.ts";
 import type { ConfigResourceType } from "../state/metadata/image.ts";
 import { brokerSettings } from "./broker_settings.ts";
 import { clientMetricsSettings, groupSettings } from "./group_settings.ts";

@@ -1,6 +1,6 @@
 /** Derives from the settings how a node finds its cluster, and how the other nodes reach it. */
 import { formatAddress, isWildcard, type ListenerSettings, parseAddress, parseListeners } from "./listeners.ts";
-import { suggestion } from "../protocol/mod.ts";
+import { suggestion } from "../base/mod.ts";
 import type { Parsed } from "./setting.ts";
 
 interface HostAndPort {

@@ -4,7 +4,8 @@
  *
  * Many appends can be in flight at once. The shard receives their results in log order.
  */
-import { type Deadline, EXIT_SOFTWARE, expiryTime, invariant, type Io, type TimerHandle } from "../io/mod.ts";
+import { invariant } from "../base/mod.ts";
+import { type Deadline, EXIT_SOFTWARE, expiryTime, type Io, type TimerHandle } from "../io/mod.ts";
 import { kafkaError, type KafkaErrorName } from "../protocol/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import type { Now } from "../state/groups/mod.ts";

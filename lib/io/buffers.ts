@@ -3,7 +3,7 @@
  * when done.
  */
 import type { Io } from "./io.ts";
-import { invariant } from "../invariant.ts";
+import { invariant } from "../base/mod.ts";
 
 /** A reference-counted handle to bytes from a buffer pool. The bytes stay valid until the last reference is released. */
 export interface BufferRef {

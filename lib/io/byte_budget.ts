@@ -9,7 +9,7 @@
  * - The paused connection with the least load resumes first.
  * - Each client may also finish one request of ordinary size out of turn. Otherwise one client could take all turns with slow requests.
  */
-import { invariant } from "../invariant.ts";
+import { invariant } from "../base/mod.ts";
 
 /** Total size of the requests that may be finished above the soft limit at the same time, as a fraction of `resumeBytes`. */
 const EXEMPT_FRACTION = 1 / 2;

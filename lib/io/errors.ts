@@ -2,7 +2,7 @@
  * Errors of I/O calls. A call either resolves (done), rejects with `IoFailed` (it failed), or rejects with `DeadlineExceeded` (the
  * outcome is unknown). `broker/error_mapping.ts` translates these errors into Kafka's error codes.
  */
-import { InvariantBroken } from "../invariant.ts";
+import { InvariantBroken } from "../base/mod.ts";
 
 /** The system reported an error. The operation failed. */
 export class IoFailed extends Error {

@@ -1,5 +1,5 @@
 /** Counts the memory of one kind of work, and makes the clients that use most of it wait when it is used up (HAZARDS X2). */
-import { invariant } from "../invariant.ts";
+import { invariant } from "../base/mod.ts";
 import type { Deadline, Deadlines } from "./deadline.ts";
 import { DeadlineExceeded } from "./errors.ts";
 

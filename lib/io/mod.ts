@@ -25,7 +25,6 @@ export { RunningCalls } from "./objects/running_calls.ts";
 export type * from "./objects/types.ts";
 export { SyncGate } from "./sync_gate.ts";
 export { nextTurn } from "./turns.ts";
-export { broken, invariant, InvariantBroken } from "../invariant.ts";
 export {
   Closed,
   DeadlineExceeded,

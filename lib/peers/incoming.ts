@@ -2,7 +2,8 @@
  * An incoming connection from another node. Handles the authentication, the handshake and pings, and passes all other requests to
  * the handler for the connection's purpose (such as `raft`).
  */
-import { type BufferPool, type BufferRef, invariant, type Socket, stopIfBroken } from "../io/mod.ts";
+import { invariant } from "../base/mod.ts";
+import { type BufferPool, type BufferRef, type Socket, stopIfBroken } from "../io/mod.ts";
 import {
   decode,
   DecodeError,

@@ -4,7 +4,8 @@
  *
  * The list of nodes can change at any time. It is separate from the list of voters (decision 42).
  */
-import { type Address, invariant, type Io } from "../io/mod.ts";
+import { invariant } from "../base/mod.ts";
+import type { Address, Io } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import { NO_SECURITY } from "./authentication.ts";
 import { RoundTrips } from "./round_trips.ts";

@@ -1,5 +1,5 @@
 /** Kafka's access control entries, their codes on the wire, and filters. Source: KIP-140, KIP-290. */
-import { isInSubnet, parseSubnet } from "./subnets.ts";
+import { isInSubnet, parseSubnet } from "../base/mod.ts";
 
 /** In these lists, the index of a name is its code on the wire and on disk. */
 export const RESOURCE_TYPES = ["unknown", "any", "topic", "group", "cluster", "transactional-id", "delegation-token", "user"] as const;

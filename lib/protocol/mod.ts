@@ -2,8 +2,6 @@
 export * from "./acls.ts";
 export * from "./envelope.ts";
 export * from "./errors.ts";
-export * from "./exact_json.ts";
-export { parseIsoTime, printIsoDate, SECONDS_PER_DAY } from "./iso_time.ts";
 export * from "./filter/mod.ts";
 export * from "./frame.ts";
 export * from "./frame_splitter.ts";
@@ -18,7 +16,6 @@ export * from "./messages/mod.ts";
 export * from "./records/mod.ts";
 export * from "./sasl/mod.ts";
 export * from "./schema/mod.ts";
-export * from "./suggestion.ts";
 export * from "./topics.ts";
 export * from "./transaction_states.ts";
 export * from "./wire/mod.ts";

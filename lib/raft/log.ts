@@ -2,7 +2,7 @@
  * The Raft log since the last snapshot, in memory. The core never reads older entries from disk: a follower that needs them receives the
  * snapshot instead. `state.ts` tracks which entries are durable and committed.
  */
-import { broken, invariant } from "../invariant.ts";
+import { broken, invariant } from "../base/mod.ts";
 import { isBehind } from "./longest_log.ts";
 import type { Entry, SnapshotMeta } from "./types.ts";
 

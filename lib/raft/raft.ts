@@ -13,7 +13,7 @@ import type { NodeId } from "../protocol/ids.ts";
 import { acceptAppend, acceptSnapshot, rejectStale } from "./follower.ts";
 import { ElectionTimer } from "./election_timer.ts";
 import { Founding } from "./founding.ts";
-import { broken } from "../invariant.ts";
+import { broken } from "../base/mod.ts";
 import { LeaderContact } from "./leader_contact.ts";
 import type { RaftLog } from "./log.ts";
 import { type LogEnd, LongestLog } from "./longest_log.ts";

@@ -3,7 +3,7 @@
  * 3.5, 3.6.2, 10.2.1). `raft.ts` creates an instance after each won election, and discards the instance when the leader resigns.
  */
 import type { NodeId } from "../protocol/ids.ts";
-import { invariant } from "../invariant.ts";
+import { invariant } from "../base/mod.ts";
 import { Progress } from "./progress.ts";
 import { reachedByMajority } from "./quorum.ts";
 import { NO_ENTRIES } from "./ready.ts";

@@ -1,5 +1,5 @@
 /** Timeouts and limits of the Raft core, with checks of the relations between them. */
-import { invariant } from "../invariant.ts";
+import { invariant } from "../base/mod.ts";
 
 /** The timeouts may change while the core runs, so the core does not copy them. */
 export interface RaftSettings {

@@ -4,7 +4,7 @@
  */
 import type { NodeId } from "../protocol/ids.ts";
 import { FollowerLease } from "./follower_lease.ts";
-import { invariant } from "../invariant.ts";
+import { invariant } from "../base/mod.ts";
 import { RaftLog } from "./log.ts";
 import { NO_ENTRIES, NOTHING_TO_PERSIST, ReadyBuilder } from "./ready.ts";
 import type { RaftSettings } from "./settings.ts";

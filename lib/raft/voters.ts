@@ -3,7 +3,7 @@
  * If the log contains none, the voters come from the snapshot or the start options.
  */
 import { type NodeId, nodeId } from "../protocol/mod.ts";
-import { invariant } from "../invariant.ts";
+import { invariant } from "../base/mod.ts";
 import type { Entry, SnapshotMeta } from "./types.ts";
 
 const FORMAT = 1;

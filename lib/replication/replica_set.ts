@@ -2,7 +2,8 @@
  * The partitions that this node hosts. Opens, configures, updates and closes them when the metadata changes.
  */
 import type { TopicConfig } from "../config/mod.ts";
-import { invariant, type Io, type Timer } from "../io/mod.ts";
+import { invariant } from "../base/mod.ts";
+import type { Io, Timer } from "../io/mod.ts";
 import { type NodeId, type TopicIdPartition, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import { type MetadataDelta, type MetadataImage, type PartitionImage, type TopicImage, versionLevel } from "../state/mod.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";

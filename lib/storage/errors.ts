@@ -10,7 +10,7 @@ export class OffsetOutOfRange extends Error {
 
 /** Advice for errors about damaged or missing files. */
 export const RESTORE_ADVICE = "Restore a single broker from a backup. In a cluster, start the node with an empty data directory instead, " +
-  'if all its partitions have an in-sync replica on another node. See "A file is damaged" in docs/operations.md';
+  'if all its partitions have an in-sync replica on another node. See "A file is damaged" in docs/operate/operations.md';
 
 /** Acknowledged data on disk is damaged or missing. Recovery reports this instead of truncating the log (HAZARDS W4). */
 export class CorruptLog extends Error {

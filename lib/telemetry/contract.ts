@@ -1,5 +1,5 @@
 /**
- * Declares every metric of a broker with name, labels, unit, description and alert. `docs/metrics.md` is generated from this file. Metrics
+ * Declares every metric of a broker with name, labels, unit, description and alert. `docs/reference/metrics.md` is generated from this file. Metrics
  * never change their meaning.
  */
 
@@ -349,7 +349,7 @@ export const METRICS = {
     "partitions",
     "Partitions that this broker leads with an open transaction whose last record is older than `transaction.max.timeout.ms` plus 5 minutes. Kafka: PartitionsWithLateTransactionsCount",
     [],
-    "`sum(barnabas_partitions_with_late_transactions) > 0` for 5 minutes: a hanging transaction blocks consumers with `read_committed`, and compaction. See [operations](operations.md#a-transaction-hangs)",
+    "`sum(barnabas_partitions_with_late_transactions) > 0` for 5 minutes: a hanging transaction blocks consumers with `read_committed`, and compaction. See [operations](../operate/operations.md#a-transaction-hangs)",
   ),
 
   // ── groups ──

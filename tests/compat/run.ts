@@ -1,7 +1,7 @@
 /**
  * Runs the compatibility tests of every client against the built executable: `bun tests/compat/run.ts [--record|--install] [client …]`. Prints totals
  * at the end. Clients that cannot be installed on this machine are skipped with a reason. `--record` saves which API versions each client
- * used and updates docs/compatibility.md. `--install` only installs the clients.
+ * used and updates docs/reference/compatibility.md. `--install` only installs the clients.
  */
 import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -1,6 +1,6 @@
 /**
  * Lists which module may import which other module or package, each with the reason. Anything else is forbidden. A new import between modules needs a
- * line here and a page in docs/decisions.
+ * line here and a page in docs/decisions. Every module may import `base`.
  */
 import { dirname, join } from "node:path/posix";
 import type { Source } from "./source.ts";
@@ -19,6 +19,7 @@ export interface Module {
 
 export const MODULES: Readonly<Record<string, Module>> = {
   // ── pure logic: no I/O, clock, timers or randomness ──
+  base: { imports: {} },
   protocol: {
     imports: {},
     packages: {
@@ -54,11 +55,11 @@ export const MODULES: Readonly<Record<string, Module>> = {
     },
     packages: { "re2js": "matches the subjects of certificates with mapping rules" },
   },
-  raft: { imports: { protocol: "node ids", invariant: "checks its rules" } },
-  state: { imports: { protocol: "records, ids and error names", invariant: "checks its decisions" } },
+  raft: { imports: { protocol: "node ids" } },
+  state: { imports: { protocol: "records, ids and error names" } },
   // ── infrastructure: only `io` uses the machine ──
   io: {
-    imports: { invariant: "checks its rules, and exports the assertions to the modules above it" },
+    imports: {},
     packages: {
       "node:*": "the machine",
       "bun:*": "the machine",
@@ -248,7 +249,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   // ── single files in lib ──
   version: { imports: {} },
-  invariant: { imports: {} },
   node: {
     imports: Object.fromEntries(
       [
@@ -303,7 +303,6 @@ const MODULE_OF_FILE: Readonly<Record<string, string>> = {
   "lib/embed.ts": "embed",
   "lib/connect.ts": "connect",
   "lib/version.ts": "version",
-  "lib/invariant.ts": "invariant",
 };
 
 /** Files that define shared interfaces. Other modules may import types from them directly. */
@@ -343,7 +342,7 @@ function problemOfPurity(path: string, specifier: string): string | null {
   const [folder, modules] = Object.entries(PURE_FOLDERS).find(([folder]) => path.startsWith(folder)) ?? [];
   if (folder === undefined) return null;
   const target = specifier.startsWith(".") ? join(dirname(path), specifier) : "";
-  const isAllowed = target.startsWith(folder) || modules!.some((name) => target === `lib/${name}/mod.ts`);
+  const isAllowed = target.startsWith(folder) || [...modules!, "base"].some((name) => target === `lib/${name}/mod.ts`);
   return isAllowed ? null : `${folder} is pure: it may import only its own files and ${modules!.join(", ")}`;
 }
 
@@ -357,7 +356,7 @@ function problemOfModule(path: string, from: string, module: Module, { specifier
   const to = moduleOf(target);
   if (to === from) return null;
   if (to === null) return `"${specifier}" leaves lib`;
-  const allowed = to in module.imports || (typeOnly && to in (module.types ?? {}));
+  const allowed = to === "base" || to in module.imports || (typeOnly && to in (module.types ?? {}));
   if (!allowed) return `"${from}" may not import "${to}"${to in (module.types ?? {}) ? " except for types" : ""}`;
   const isEntryPoint = /\/mod\.ts$/.test(target) || target in MODULE_OF_FILE || target in OTHER_ENTRY_POINTS;
   if (isEntryPoint || (typeOnly && INTERFACES.test(target))) return null;

@@ -1,4 +1,4 @@
-/** Writes the filter for a click on a field, in CEL (docs/filters.md). */
+/** Writes the filter for a click on a field, in CEL (docs/develop/filters.md). */
 import { type Field, jsonOf } from "./field.ts";
 import { type Path, pathText } from "./path.ts";
 

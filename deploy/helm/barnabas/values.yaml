@@ -1,4 +1,4 @@
-# Number of nodes: 1, or 3 and more. Change it with "helm upgrade", never with "kubectl scale". See docs/helm.md.
+# Number of nodes: 1, or 3 and more. Change it with "helm upgrade", never with "kubectl scale". See docs/operate/helm.md.
 replicas: 3
 
 image:
@@ -19,7 +19,7 @@ security:
 schemaRegistry:
   enabled: false
 
-# A copy of the whole cluster in an object store. See docs/bucket.md.
+# A copy of the whole cluster in an object store. See docs/operate/bucket.md.
 bucket:
   # s3://NAME/PREFIX. Empty for no copy.
   url: ""

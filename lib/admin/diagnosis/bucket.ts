@@ -157,7 +157,7 @@ function* unknownObjects({ url, strayObjectCount = 0 }: BucketFacts): Iterable<F
     fixes: [
       fix("Make sure that no other program deletes or adds objects below the prefix"),
       fix("Check that the topics have all records. If so, nothing else is needed", STATUS),
-      fix('Otherwise copy the whole prefix to a safe place now, and see "Missing manifests" in docs/bucket.md'),
+      fix('Otherwise copy the whole prefix to a safe place now, and see "Missing manifests" in docs/operate/bucket.md'),
     ],
   };
 }

@@ -1,7 +1,8 @@
 /** The API below `/v1`: its operations, the OpenAPI document, the documentation page and responses for unknown paths. */
 import { HTTPException } from "hono/http-exception";
 import { isUnexpected, kafkaErrorOf, type Services } from "../../broker/mod.ts";
-import { DeadlineExceeded, InvariantBroken, type Io, stopIfBroken } from "../../io/mod.ts";
+import { InvariantBroken } from "../../base/mod.ts";
+import { DeadlineExceeded, type Io, stopIfBroken } from "../../io/mod.ts";
 import { RegistryError } from "../../registry/state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";

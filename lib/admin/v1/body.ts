@@ -1,7 +1,7 @@
 /** Checks that a body is JSON in UTF-8, and then checks its fields. */
 import type { z } from "@hono/zod-openapi";
 import type { MiddlewareHandler } from "hono";
-import { jsonProblem } from "../../protocol/mod.ts";
+import { jsonProblem } from "../../base/mod.ts";
 import { problem } from "../problem.ts";
 import { earlyIssues } from "./early_issues.ts";
 import { ERRORS_MAX, fieldErrors, invalidRequest } from "./validation.ts";

@@ -4,7 +4,8 @@
  */
 import type { OpenAPIHono } from "@hono/zod-openapi";
 import { NODE_CALLER, type Services } from "../../broker/mod.ts";
-import { type Deadline, InvariantBroken } from "../../io/mod.ts";
+import { InvariantBroken } from "../../base/mod.ts";
+import type { Deadline } from "../../io/mod.ts";
 import type { NodeId, Uuid } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";

@@ -1,5 +1,5 @@
 /** Responds to unknown paths and methods. Suggests a similar path, and lists the supported methods. */
-import { suggestion } from "../../protocol/mod.ts";
+import { suggestion } from "../../base/mod.ts";
 import { problem } from "../problem.ts";
 
 const VERBS = ["get", "post", "put", "patch", "delete"];

@@ -6,7 +6,8 @@
 import { createRoute, OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
 import type { Context } from "hono";
 import { auditChange, type Authorizer, type Call, type NodeRequests } from "../../broker/mod.ts";
-import { type Deadline, DeadlineExceeded, type Deadlines, InvariantBroken } from "../../io/mod.ts";
+import { InvariantBroken } from "../../base/mod.ts";
+import { type Deadline, DeadlineExceeded, type Deadlines } from "../../io/mod.ts";
 import type { Properties } from "../../telemetry/mod.ts";
 import { Denied } from "../denial.ts";
 import { forwardHttp, type ValidRequest } from "../forwarding.ts";

@@ -1,7 +1,7 @@
 /** Response schemas for topics and partitions, and functions that build these responses from the metadata and the states of the logs. */
 import { z } from "@hono/zod-openapi";
 import { offlineReplica, type Services } from "../../broker/mod.ts";
-import { suggestion } from "../../protocol/mod.ts";
+import { suggestion } from "../../base/mod.ts";
 import type { NewTopic as TopicToMake } from "../../controller/types.ts";
 import {
   type BrokerImage,

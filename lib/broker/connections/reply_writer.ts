@@ -1,5 +1,6 @@
 /** Sends the replies of a connection in the order of the requests, even if handlers finish in another order (HAZARDS N7). */
-import { broken, type BufferRef, ChunkQueue, releaseAll, type Socket } from "../../io/mod.ts";
+import { broken } from "../../base/mod.ts";
+import { type BufferRef, ChunkQueue, releaseAll, type Socket } from "../../io/mod.ts";
 
 /** Estimated memory of the objects around a reply that waits. */
 const REPLY_OVERHEAD_BYTES = 256;

@@ -1,5 +1,6 @@
 /** Rejects faults that could never happen. The caller has checked the types of the options. */
-import { KAFKA_ERRORS, suggestion } from "../../protocol/mod.ts";
+import { suggestion } from "../../base/mod.ts";
+import { KAFKA_ERRORS } from "../../protocol/mod.ts";
 import { topicNameProblem } from "../../state/mod.ts";
 import { HANDLERS } from "../handlers/mod.ts";
 import { apisWith } from "./subjects.ts";

@@ -8,7 +8,7 @@
  * - A client that holds no memory may exceed the total limit by a small amount.
  */
 import type { BufferRef } from "../../io/buffers.ts";
-import { invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
 import type { Deadline, Deadlines } from "../../io/deadline.ts";
 
 /** Default soft limit on the memory for records that have been fetched but not yet sent. */

@@ -1,5 +1,5 @@
 /** Calculates consumer lag from the committed offsets on this node, and the end offsets that the ListOffsets handler reports. */
-import { InvariantBroken } from "../../io/mod.ts";
+import { InvariantBroken } from "../../base/mod.ts";
 import { errorName, type Int64, type KafkaErrorName, lagOf, ListOffsets, type NodeId } from "../../protocol/mod.ts";
 import type { CommittedOffset } from "../../state/groups/mod.ts";
 import { refused, type Result } from "../../state/mod.ts";

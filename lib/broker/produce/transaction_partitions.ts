@@ -4,7 +4,8 @@
  */
 import type { Controller } from "../../controller/types.ts";
 import type { TransactionCoordinator } from "../../coordinator/mod.ts";
-import { type Deadline, InvariantBroken } from "../../io/mod.ts";
+import { InvariantBroken } from "../../base/mod.ts";
+import type { Deadline } from "../../io/mod.ts";
 import { AddPartitionsToTxn, errorName, type KafkaErrorName, type NodeId, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import type { TransactionPartitions as Partitions } from "../../state/transactions/mod.ts";
 import type { NodeRequests } from "../forwarding/node_requests.ts";

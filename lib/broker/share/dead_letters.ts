@@ -3,7 +3,8 @@
  * of its record, and Kafka's headers that say where it comes from. Source: KIP-1191.
  */
 import { resolveTopicConfig, type ShareGroupConfig } from "../../config/mod.ts";
-import { type Deadline, InvariantBroken, timestampSearchBytes } from "../../io/mod.ts";
+import { InvariantBroken } from "../../base/mod.ts";
+import { type Deadline, timestampSearchBytes } from "../../io/mod.ts";
 import {
   baseOffsetOf,
   CorruptRecords,

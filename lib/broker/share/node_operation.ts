@@ -1,5 +1,6 @@
 /** An operation that runs on the node that has its state. On that node it is a function call, and from other nodes a forwarded request. */
-import { type Deadline, InvariantBroken } from "../../io/mod.ts";
+import { InvariantBroken } from "../../base/mod.ts";
+import type { Deadline } from "../../io/mod.ts";
 import {
   api,
   explanation,

@@ -1,5 +1,5 @@
 /** The catalog: what a restore would find, and in which objects. It is the sum of the changes in the manifests. Pure. */
-import { invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
 import type { Uuid } from "../../protocol/mod.ts";
 import {
   type Change,

@@ -2,7 +2,8 @@
  * The controller's work for tiered topics (decision 87). After each manifest, it begins and ends the tiering of partitions, applies their
  * retention, lets logs catch up after an unclean election, and tells the replicas which records may leave their disks.
  */
-import { expiryTime, invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { expiryTime } from "../../io/mod.ts";
 import type { NodeId, Uuid } from "../../protocol/mod.ts";
 import type { UploadedLog } from "../../replication/types.ts";
 import { isTiered, type TierChange } from "../../state/mod.ts";

@@ -3,7 +3,7 @@
  *
  * Repairing a pack, merging small chunks, and removing deleted or compacted records are one operation: the leader uploads offsets again.
  */
-import { invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
 import { type Catalog, type Draft, fits, indexAt, overwrite } from "../catalog/catalog.ts";
 import { sizeOf } from "../catalog/contents.ts";
 import { type Chunk, endOf, isIndexed, type PartitionCopy, type PartitionKey } from "../catalog/types.ts";

@@ -2,7 +2,7 @@
  * Compares the objects of the bucket with the catalog, and deletes those that a manifest has expired. An object that the catalog does not
  * know is never deleted: the next manifest adds it, and it expires like all others (decision 98).
  */
-import { invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
 import { abandons, manifestOfPack, type Pack } from "../catalog/types.ts";
 import type { Damage } from "../objects/inspect.ts";
 import { numbersFrom, readManifests } from "../objects/load.ts";

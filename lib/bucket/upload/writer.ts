@@ -1,5 +1,6 @@
 /** Keeps the bucket up to date while this node is the controller. It is the only writer of manifests, and the only one that deletes objects. */
-import { expiryTime, invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { expiryTime } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
 import { type BucketImage, hasTieredPartitions, refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { Catalog, Draft } from "../catalog/catalog.ts";

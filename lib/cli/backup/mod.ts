@@ -34,7 +34,7 @@ export const backupCommand = command({
   summary: "copy a running cluster to a directory or S3; list and delete backups",
   details: `Copies topics with their committed records, settings, users, ACLs, quotas and group offsets. A further backup in the same
 directory copies only new records, except for compacted topics. Only "delete" removes the last copy of a topic.
-Exit code 1 also if a permission was missing for a part. The directory contains secrets. See docs/backup.md.`,
+Exit code 1 also if a permission was missing for a part. The directory contains secrets. See docs/operate/backup.md.`,
   connects: true,
   isDestructive: true,
   json: JSON_FIELDS,
@@ -94,7 +94,7 @@ export const restoreCommand = command({
   summary: "restore a backup into a cluster",
   details: `Records keep their offsets, so consumers continue where they were. Checks the backup and the cluster before the first
 change, and overwrites nothing. Asks first if retention would delete restored records. After an interruption, run it
-again. Skips what the cluster does not accept, and then exits with 1. See docs/backup.md.`,
+again. Skips what the cluster does not accept, and then exits with 1. See docs/operate/backup.md.`,
   connects: true,
   isDestructive: true,
   json: JSON_FIELDS,

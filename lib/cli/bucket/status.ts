@@ -25,7 +25,7 @@ const DELETIONS = { lost: "records lost", topic: "topic deleted", records: "reco
 export const status = command({
   name: "status",
   summary: "show the age of the copy, what could be restored, and how to undo deletions",
-  details: `With --bucket, it needs no cluster, and uses the AWS_* variables of this shell. See docs/bucket.md.`,
+  details: `With --bucket, it needs no cluster, and uses the AWS_* variables of this shell. See docs/operate/bucket.md.`,
   connects: true,
   json: "health (url, state, ageMs, problem, …), undoMs, contents (topics, deletions, …), restores, verification. With --bucket: contents",
   flags: { ...SOURCE_FLAGS, "all": { type: "boolean", help: `print all rows of each list, not only the first ${ROWS}` } },

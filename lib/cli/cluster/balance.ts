@@ -77,7 +77,7 @@ export const balance = command({
   summary: "even out replicas, bytes and leaders now, or show the plan",
   details: `The cluster does this by itself, unless "balance.enable" is false. This command starts at once, and shows the
 progress. A topic whose replicas were placed by hand is pinned: it moves only if a node leaves or is gone.
-See docs/scaling.md.`,
+See docs/operate/scaling.md.`,
   connects: true,
   endsWhenInterrupted: true,
   json: "nodes, runningCount, planned (topic, partition, from, to, bytes, reason), isComplete, waitsFor, obstacles, pinned",

@@ -47,7 +47,7 @@ The exit code is 0 if all replicas are intact and equal at the end, 1 if not, an
       );
     const verdict = problems === 0
       ? "all replicas are intact"
-      : `${counted(problems, "problem")}. See "A file is damaged" in docs/operations.md`;
+      : `${counted(problems, "problem")}. See "A file is damaged" in docs/operate/operations.md`;
     const summary = `Checked ${counted(offsets, "offset")} in ${counted(partitions, "partition")}: ${verdict}\n`;
     await out.result({ partitions, offsets, findings }, () => findings.length === 0 ? summary : `${table()}\n${summary}`);
     if (problems > 0) throw new CheckFailed();

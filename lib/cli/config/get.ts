@@ -1,5 +1,5 @@
 /** `barnabas config get`: shows settings with their values and sources. */
-import { suggestion } from "../../protocol/mod.ts";
+import { suggestion } from "../../base/mod.ts";
 import { isDefault, noEffectIn } from "../../config/mod.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed } from "../framework/exit.ts";

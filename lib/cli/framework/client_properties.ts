@@ -1,6 +1,7 @@
 /** Converts client properties, with the names of Java's client or of librdkafka, to the options of the bundled client. */
 import type { KeyInput, SaslOptions, SslOptions } from "../../client/mod.ts";
-import { InvalidJaas, type JaasModule, parseJaasConfig, suggestion } from "../../protocol/mod.ts";
+import { suggestion } from "../../base/mod.ts";
+import { InvalidJaas, type JaasModule, parseJaasConfig } from "../../protocol/mod.ts";
 import type { PropertyOptions } from "./context.ts";
 import { CommandFailed, ExitCode } from "./exit.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Declares commands with their flags, arguments and examples. The declarations drive parsing, `--help`, docs/cli.md and shell completion.
+ * Declares commands with their flags, arguments and examples. The declarations drive parsing, `--help`, docs/reference/cli.md and shell completion.
  */
 import type { Context } from "./context.ts";
 
@@ -75,7 +75,7 @@ interface Declaration<F extends Flags, A extends Arguments> {
   readonly name: string;
   /** One line for command lists, in lower case and without a full stop. */
   readonly summary: string;
-  /** Further text for `--help` and docs/cli.md, with lines of up to 100 characters. */
+  /** Further text for `--help` and docs/reference/cli.md, with lines of up to 100 characters. */
   readonly details?: string;
   readonly flags: F;
   readonly arguments: A;

@@ -19,7 +19,7 @@ export const ExitCode = {
   interrupted: 130,
 } as const;
 
-/** Descriptions for docs/cli.md and `--help`. */
+/** Descriptions for docs/reference/cli.md and `--help`. */
 export const EXIT_CODES: readonly (readonly [code: number, meaning: string])[] = [
   [ExitCode.ok, "done"],
   [ExitCode.failed, "failed, or only partly done"],

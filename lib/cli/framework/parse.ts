@@ -1,6 +1,6 @@
 /** Parses a command line according to the command's declaration. Suggests the closest name for an unknown flag. */
 import { parseArgs } from "@std/cli/parse-args";
-import { suggestion } from "../../protocol/mod.ts";
+import { suggestion } from "../../base/mod.ts";
 import { type Command, type CommandValues, type Flag, type Flags, flagsOf } from "./declare.ts";
 import { UsageError } from "./exit.ts";
 import { parseDuration, parseSize } from "./values.ts";

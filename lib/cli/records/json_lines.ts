@@ -2,7 +2,8 @@
  * Converts records to and from JSON lines. `produce` can read the output of `consume --format json` and of `kcat -J`. Keys and values that
  * are not UTF-8 use the fields `keyBase64` and `valueBase64`.
  */
-import { type Int64, int64ToJson, isExactNumber, mayHaveInexactNumber, parseInt64 } from "../../protocol/mod.ts";
+import { isExactNumber, mayHaveInexactNumber } from "../../base/mod.ts";
+import { type Int64, int64ToJson, parseInt64 } from "../../protocol/mod.ts";
 import type { IncomingRecord, OutgoingRecord } from "../../client/mod.ts";
 import { CommandFailed } from "../framework/exit.ts";
 

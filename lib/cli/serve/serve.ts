@@ -10,7 +10,8 @@ import {
 } from "../../config/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import { createRealIo, realClock } from "../../io/real/mod.ts";
-import { broken, DeadlineExceeded, IoFailed } from "../../io/mod.ts";
+import { broken } from "../../base/mod.ts";
+import { DeadlineExceeded, IoFailed } from "../../io/mod.ts";
 import { NotController, type RunningNode, SettingsRefused, StartInterrupted, startNode, tlsProblems } from "../../node/mod.ts";
 import { slowChecksums, toNumberOrInfinity } from "../../protocol/mod.ts";
 import { CorruptLog, DataDirectoryRefused } from "../../storage/mod.ts";

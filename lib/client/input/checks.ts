@@ -7,7 +7,7 @@
  * const options = input.check(given, OPTIONS, "", (why) => new TypeError(`Cannot start: ${why}`));
  * ```
  */
-import { suggestion } from "../../protocol/mod.ts";
+import { suggestion } from "../../base/mod.ts";
 
 /** Returns the value in its normal form, for example an array for a `Set`. Calls `reject` if it is invalid. */
 export type Check<T> = (value: unknown, name: string) => T;

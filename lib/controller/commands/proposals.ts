@@ -3,7 +3,8 @@
  * all earlier proposals. The caller gets the result after the change is committed and applied.
  */
 import type { Deadline, TimerHandle } from "../../io/deadline.ts";
-import { DeadlineExceeded, invariant, Overloaded, stopIfBroken } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { DeadlineExceeded, Overloaded, stopIfBroken } from "../../io/mod.ts";
 import type { Io } from "../../io/io.ts";
 import {
   decodeRecords,

@@ -4,7 +4,8 @@
  *
  * Only one disk write runs at a time. If the outcome of a write is unknown, the node stops.
  */
-import { EXIT_SOFTWARE, invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { EXIT_SOFTWARE } from "../../io/mod.ts";
 import type { Deadline } from "../../io/deadline.ts";
 import type { Io, Timer } from "../../io/io.ts";
 import {

@@ -2,7 +2,8 @@
  * Changes the voters on the Raft leader, on request and as `voter_plan.ts` decides. Needs no timer: the leader's heartbeats drive it, and a
  * node without followers has nothing to change.
  */
-import { type Deadline, invariant, type Io, Overloaded } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { type Deadline, type Io, Overloaded } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { Raft } from "../../raft/mod.ts";
 import {

@@ -1,7 +1,7 @@
 /** Converts the values of logical types to and from the text that people write. Never rounds. Source: "Logical Types" in the specification. */
 
 import { Buffer } from "node:buffer";
-import { parseIsoTime, printIsoDate, SECONDS_PER_DAY } from "../../protocol/mod.ts";
+import { parseIsoTime, printIsoDate, SECONDS_PER_DAY } from "../../base/mod.ts";
 import { InvalidPayload } from "../format.ts";
 import type { JsonObject } from "../json_text.ts";
 import { guidText } from "../schema_id.ts";

@@ -1,5 +1,5 @@
 /** Creates the `Io` for the real machine. Only this folder may use the APIs of Bun and Node. */
-import { broken } from "../../invariant.ts";
+import { broken } from "../../base/mod.ts";
 import { createCpu } from "../cpu.ts";
 import { createDeadlines } from "../deadline.ts";
 import type { Io, Timers } from "../io.ts";

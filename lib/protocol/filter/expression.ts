@@ -3,7 +3,7 @@
  * and counts each step. See decision 88.
  */
 import type { ASTNode, Environment } from "@marcbachmann/cel-js";
-import { suggestion } from "../suggestion.ts";
+import { suggestion } from "../../base/mod.ts";
 import { check, createEnvironment, parse, typeNamed } from "./language.ts";
 import { Failure, isMap, itemsOf, kindOf, type Operation, Operations } from "./operations.ts";
 import { type CompilePattern, patternCompiler } from "./patterns.ts";

@@ -1,6 +1,6 @@
 /** Parses and checks an expression with the library for CEL, and explains its errors. Source: https://cel.dev */
 import { type ASTNode, Environment, ParseError, type ParseResult, TypeError as CheckError } from "@marcbachmann/cel-js";
-import { suggestion } from "../suggestion.ts";
+import { suggestion } from "../../base/mod.ts";
 import { VARIABLES } from "./record_scope.ts";
 import { invalidExpression, type InvalidFilter } from "./types.ts";
 

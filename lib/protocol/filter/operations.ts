@@ -3,7 +3,7 @@
  * lists and maps: it would walk through these without a limit, and remember the type of each.
  */
 import { type Environment, EvaluationError } from "@marcbachmann/cel-js";
-import { parseIsoTime, SECONDS_PER_DAY } from "../iso_time.ts";
+import { parseIsoTime, SECONDS_PER_DAY } from "../../base/mod.ts";
 import { plainSummary } from "./language.ts";
 import { CHARACTERS_PER_STEP, type RecordScope } from "./record_scope.ts";
 

@@ -5,7 +5,7 @@
  * because the temporary directory is read-only, all inputs use the table, which is several times slower.
  */
 import { createRequire } from "node:module";
-import { once } from "../once.ts";
+import { once } from "../../base/mod.ts";
 
 type Checksum = (bytes: Uint8Array, seed: number) => number;
 

@@ -1,6 +1,6 @@
 /** The hash functions of SASL. node:crypto is slow to load, so it is loaded on first use. */
 import { createRequire } from "node:module";
-import { once } from "../once.ts";
+import { once } from "../../base/mod.ts";
 
 const library = once(() => createRequire(import.meta.url)("node:crypto") as typeof import("node:crypto"));
 

@@ -1,4 +1,4 @@
-/** The features of Confluent's registry that can be in a copy of `_schemas`, and that Barnabas lacks. docs/schemas.md lists them. */
+/** The features of Confluent's registry that can be in a copy of `_schemas`, and that Barnabas lacks. docs/develop/schemas.md lists them. */
 import { ruleSetIn, rulesOf } from "./data_contract.ts";
 import { type Fields, parseObject } from "./json.ts";
 import { hasEncryptedProperties, IDLE_SETTINGS } from "./records.ts";

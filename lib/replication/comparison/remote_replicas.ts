@@ -3,7 +3,8 @@
  * and log ends for an election. The requests share the connections that carry replicated records.
  */
 import type { OutgoingConnection } from "../../peers/mod.ts";
-import { type Deadline, DeadlineExceeded, InvariantBroken, type Io } from "../../io/mod.ts";
+import { InvariantBroken } from "../../base/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io } from "../../io/mod.ts";
 import type { Draft, Infer, NodeId, TopicIdPartition } from "../../protocol/mod.ts";
 import type { LogEnd } from "../../state/mod.ts";
 import type { LogDigest, PartitionLog, ReplicaCopy } from "../../storage/types.ts";

@@ -3,7 +3,8 @@
  * KIP-101 and KIP-320 (epochs), KIP-966 (min.insync.replicas).
  */
 import type { TopicConfig } from "../../config/mod.ts";
-import { type BufferRef, type Deadline, DeadlineExceeded, invariant, type Io, unpooled } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { type BufferRef, type Deadline, DeadlineExceeded, type Io, unpooled } from "../../io/mod.ts";
 import { effectiveMinInSync, type Int64, type KafkaErrorName, type NodeId, type Uuid } from "../../protocol/mod.ts";
 import {
   baseOffsetOf,

@@ -1,5 +1,5 @@
 /** The planner's model of the cluster: where all replicas will be when the running and the planned moves are complete. */
-import { invariant } from "../../invariant.ts";
+import { invariant } from "../../base/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { BrokerImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { isMoving, newReplicas, targetReplicas } from "../metadata/partitions/moves.ts";

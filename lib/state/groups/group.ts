@@ -1,5 +1,5 @@
 /** The members and state of a classic consumer group. `rebalance.ts` runs the rebalances. Source: KIP-62, KIP-345, KIP-394. */
-import { broken, invariant } from "../../invariant.ts";
+import { broken, invariant } from "../../base/mod.ts";
 import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { Changes } from "./consumer/changes.ts";
 import { type Expiry, expiry } from "./expiry_queue.ts";

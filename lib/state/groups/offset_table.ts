@@ -2,7 +2,7 @@
  * Committed offsets by group, topic and partition. An offset becomes visible when it is durable. The table also tracks offsets that are
  * still being written, because deleting a group or topic must delete those too.
  */
-import { invariant } from "../../invariant.ts";
+import { invariant } from "../../base/mod.ts";
 import { type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import type { CommittedOffset, GroupRecord } from "./types.ts";
 

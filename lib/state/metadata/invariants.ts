@@ -2,7 +2,7 @@
  * The rules that every metadata decision must keep. They are checked before the records are proposed, and never in `replay`: a committed
  * record that broke a rule would otherwise stop every node at every start.
  */
-import { broken, invariant } from "../../invariant.ts";
+import { broken, invariant } from "../../base/mod.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { isActive } from "./nodes/decide_brokers.ts";
 import { topicWithReplicaOn } from "./nodes/decide_nodes.ts";

@@ -3,7 +3,7 @@
  * offsets that do not depend on the borders of batches. The limits count these records, so a slow one does not hold up those behind it.
  * Source: KIP-932, KIP-1222 (renew), KIP-1191 (dead letters).
  */
-import { invariant } from "../../invariant.ts";
+import { invariant } from "../../base/mod.ts";
 import type { Now } from "../groups/mod.ts";
 import type {
   Acknowledgement,

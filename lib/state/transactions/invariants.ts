@@ -1,5 +1,5 @@
 /** The rules for each change of a transactional id. They are checked before the new state is written, and never during log replay. */
-import { broken, invariant } from "../../invariant.ts";
+import { broken, invariant } from "../../base/mod.ts";
 import { EPOCH_MAX, isEnding, isEpochExhausted } from "./transitions.ts";
 import type { StoredTransaction, TransactionStateName } from "./types.ts";
 

@@ -1,5 +1,5 @@
 /** The in-memory state of one transactional id. `transactions_machine.ts` decides when it changes. */
-import { invariant } from "../../invariant.ts";
+import { invariant } from "../../base/mod.ts";
 import { type Expiry, expiry } from "../groups/expiry_queue.ts";
 import { isEnding } from "./transitions.ts";
 import type { ClientCommand, MarkersToWrite, StoredTransaction } from "./types.ts";

@@ -5,7 +5,8 @@
  *
  * Sources: KIP-58 (lag), KIP-354 (max lag), KIP-534 (delete horizon).
  */
-import { invariant, type Io, IoFailed } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { type Io, IoFailed } from "../../io/mod.ts";
 import { type Int64, INT64_MAX, minInt64, subtractInt64 } from "../../protocol/mod.ts";
 import { BATCH_HEADER_BYTES, type BatchHeader, hasValidCrc, isControl, lastOffsetOf, readBatchHeader } from "../../protocol/records/mod.ts";
 import { fillerFor } from "./compacted_batch.ts";

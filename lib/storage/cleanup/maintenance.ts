@@ -2,7 +2,8 @@
  * Periodically deletes old segments (retention by age and size), compacts logs and forgets inactive producers. Retention deletes whole
  * segments, oldest first, and only records below the high watermark. Followers leave retention to their leader (decision 92).
  */
-import { expiryTime, invariant, type Io, type Timer } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { expiryTime, type Io, type Timer } from "../../io/mod.ts";
 import { compact, planCompaction } from "./compaction.ts";
 import { CorruptLog } from "../errors.ts";
 import type { StoredLog } from "../log/partition_log.ts";

@@ -1,5 +1,6 @@
 /** Locks the data directory and checks its format version, node id and cluster id. Error messages include advice for the operator. */
-import { type Deadline, invariant, type Io, IoFailed } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes, uuidToBytes } from "../../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import { DataDirectoryRefused, RESTORE_ADVICE } from "../errors.ts";

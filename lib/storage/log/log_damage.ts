@@ -30,7 +30,7 @@ export interface CheckOptions {
 const HOLES_MAX = 100;
 /** Maximum time that a read waits for a repair. */
 const WAIT_MS = 2_000;
-const ADVICE = 'See "A file is damaged" in docs/operations.md';
+const ADVICE = 'See "A file is damaged" in docs/operate/operations.md';
 
 export class LogDamage {
   /** Whether other nodes may have the records. If not, a log with a missing file goes offline, so that a backup can complete it. */

@@ -7,7 +7,8 @@
  * `start` can be above the other offsets while a truncation runs, and in a log that is offline. Offsets that are read from files are never
  * checked with `invariant()`, because the files may be damaged.
  */
-import { type Clock, invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import type { Clock } from "../../io/mod.ts";
 import type { TopicIdPartition, Uuid } from "../../protocol/ids.ts";
 import { type Int64, int64ToJson, maxInt64 } from "../../protocol/mod.ts";
 import {

@@ -6,7 +6,8 @@
  * truncating and replacing segments are written to the WAL first, and run one at a time, so that recovery can repeat them in the same order.
  * Sources: KIP-98, KIP-101, KIP-734.
  */
-import { type BufferRef, Closed, type Deadline, invariant, unpooled } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { type BufferRef, Closed, type Deadline, unpooled } from "../../io/mod.ts";
 import type { Uuid } from "../../protocol/ids.ts";
 import type { Int64 } from "../../protocol/int64.ts";
 import {

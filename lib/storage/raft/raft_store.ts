@@ -2,7 +2,8 @@
  * Stores Raft's entries, hard state and snapshots. Entries and hard state first go to the WAL. Each checkpoint copies them to the file
  * `state`, so that old WAL files can be removed. The latest snapshot has a file of its own.
  */
-import { type Deadline, DeadlineExceeded, invariant, type Io } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io } from "../../io/mod.ts";
 import { readInt32, writeInt32 } from "../../protocol/records/mod.ts";
 import type { Entry, HardState, SnapshotMeta } from "../../raft/types.ts";
 import { jsonOf, readWholeFile, replaceFile } from "../directory/durable_file.ts";

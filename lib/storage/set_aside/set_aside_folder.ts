@@ -4,7 +4,8 @@
  *
  * Most removals concern an uncommitted tail. But a replica cannot be sure of that, so these files stay for a week.
  */
-import { Closed, type Deadline, type DiskFile, invariant, type Io, IoFailed, type Timer } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import { Closed, type Deadline, type DiskFile, type Io, IoFailed, type Timer } from "../../io/mod.ts";
 import {
   baseOffsetOf,
   BATCH_HEADER_BYTES,

@@ -1,5 +1,6 @@
 /** The files of backups under a prefix of a bucket, with one object for each file. */
-import { type Deadline, type DirectoryEntry, invariant, type Io, type ObjectStore } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
+import type { Deadline, DirectoryEntry, Io, ObjectStore } from "../../io/mod.ts";
 import { sumOf, TransferFailed } from "../copy/types.ts";
 import { slicesOf } from "../copy/work.ts";
 import { type BackupFiles, FILE_MS, type Lock } from "./files.ts";

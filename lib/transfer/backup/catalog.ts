@@ -1,5 +1,5 @@
 /** Decides which backups of a directory stay, and which ones a restore uses. Pure. All lists of manifests have the latest first. */
-import { invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
 import type { GroupCopy } from "../copy/groups.ts";
 import { withNames } from "../copy/session.ts";
 import { TransferFailed } from "../copy/types.ts";

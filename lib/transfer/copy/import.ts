@@ -1,6 +1,6 @@
 /** Writes a copy to a partition of Barnabas, and follows changes of the leader. Never writes records from before the copy's log start. */
 import { type AdminContext, expectNoError, KafkaError } from "../../client/mod.ts";
-import { invariant } from "../../io/mod.ts";
+import { invariant } from "../../base/mod.ts";
 import { baseOffsetOf, batchesFrom, COPY_OFFSETS_MAX, gapBatches, ImportRecords, lastOffsetOf, wholeBatchAt } from "../../protocol/mod.ts";
 import { continuationOf, isCopyOf, type Original, tailOf } from "./continuation.ts";
 import { atLeader, offsetsAt } from "./export.ts";

@@ -1,4 +1,4 @@
-/** Tests the tools of Apache Kafka 4.4.0 that move partitions, change voters and remove brokers, as docs/moves.md and docs/scaling.md describe them. */
+/** Tests the tools of Apache Kafka 4.4.0 that move partitions, change voters and remove brokers, as docs/operate/moves.md and docs/operate/scaling.md describe them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { ElasticCluster } from "../../support/real_cluster/elastic.ts";

@@ -65,7 +65,7 @@ describe.skipIf(testsCluster || "COMPAT_BOOTSTRAP" in process.env)("a broker wit
   }, MINUTE);
 });
 
-/** How each client reports a failed login, a missing certificate and a forged one. The last gets no TLS alert: see docs/security/tls.md. */
+/** How each client reports a failed login, a missing certificate and a forged one. The last gets no TLS alert: see docs/operate/security/tls.md. */
 const REFUSED: Readonly<Record<Client, Readonly<Record<"login" | "missing" | "forged", RegExp>>>> = {
   java: { login: /SaslAuthenticationException/, missing: /SslAuthenticationException/, forged: /disconnected/ },
   librdkafka: { login: /SASL authentication error/, missing: /certificate required/, forged: /brokers are down|Disconnected/ },

@@ -1,4 +1,4 @@
-/** Runs the example programs of docs/clients.md exactly as shown. */
+/** Runs the example programs of docs/develop/kafka-clients.md exactly as shown. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -7,13 +7,13 @@ import { type BrokerUnderTest, startBroker } from "../../support/processes/broke
 import { FRANZ_GO_VERSION, franzGo, GO_BUILD, javaTools, nodePackage, python } from "../../support/processes/install.ts";
 import { mustRun } from "../../support/processes/process.ts";
 
-const page = await Bun.file(new URL("../../../docs/clients.md", import.meta.url)).text();
+const page = await Bun.file(new URL("../../../docs/develop/kafka-clients.md", import.meta.url)).text();
 const EXPECTED = /```text\n([^]*?)```/.exec(page)![1]!;
 
 /** Returns the program with this name, adapted to the broker under test. */
 function program(name: string): string {
   const text = new RegExp("```\\w+ " + name.replace(".", "\\.") + "\\n([^]*?)```").exec(page)?.[1];
-  if (text === undefined) throw new Error(`docs/clients.md shows no "${name}"`);
+  if (text === undefined) throw new Error(`docs/develop/kafka-clients.md shows no "${name}"`);
   return text.replaceAll("127.0.0.1:9092", broker.bootstrap);
 }
 

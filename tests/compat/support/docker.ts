@@ -10,7 +10,7 @@ import { type Finished, mustRun, run } from "../../support/processes/process.ts"
 
 export const PROJECT = resolve(import.meta.dir, "../../..");
 export const EXECUTABLE = join(PROJECT, "dist/barnabas");
-/** The tag that Testcontainers accepts. See docs/testcontainers.md. */
+/** The tag that Testcontainers accepts. See docs/develop/testcontainers.md. */
 export const TAG = `8.${manifest.version}`;
 export const IMAGE = `barnabas-test-${process.pid}:${TAG}`;
 const BUILD_MS = 600_000;

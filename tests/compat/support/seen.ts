@@ -1,10 +1,10 @@
-/** API versions used by each client: saved in `tests/compat/seen.json` and shown in docs/compatibility.md. */
+/** API versions used by each client: saved in `tests/compat/seen.json` and shown in docs/reference/compatibility.md. */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { compatibilityPage, type Seen } from "../../../scripts/compatibility_page.ts";
 
 const FILE = join(import.meta.dir, "../seen.json");
-const PAGE = join(import.meta.dir, "../../../docs/compatibility.md");
+const PAGE = join(import.meta.dir, "../../../docs/reference/compatibility.md");
 
 /** Replaces the versions of one client by those recorded in `file` (lines such as "Fetch 17"). */
 export async function keepSeen(client: string, file: string): Promise<void> {

@@ -1,4 +1,4 @@
-/** Runs the programs of docs/testcontainers.md with a real Docker: as shown, and with the other modes of each module. */
+/** Runs the programs of docs/develop/testcontainers.md with a real Docker: as shown, and with the other modes of each module. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { cp, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -10,7 +10,7 @@ import { mustRun } from "../../support/processes/process.ts";
 
 setDefaultTimeout(600_000);
 
-const blocks = blocksOf(await Bun.file(join(PROJECT, "docs/testcontainers.md")).text());
+const blocks = blocksOf(await Bun.file(join(PROJECT, "docs/develop/testcontainers.md")).text());
 const shown = (language: string) => blocks.find((block) => block.language === language)!.text;
 
 /** Pairs of a text in a program and its replacement. */

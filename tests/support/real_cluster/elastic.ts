@@ -1,4 +1,4 @@
-/** A cluster of the executable that begins as one node. Further nodes join it. The commands are those of docs/join.md and docs/scaling.md. */
+/** A cluster of the executable that begins as one node. Further nodes join it. The commands are those of docs/operate/join.md and docs/operate/scaling.md. */
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { executable } from "../processes/broker.ts";

@@ -1,6 +1,6 @@
 /** The HTTP API of a cluster with a failed node, on three real nodes in this process. */
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { InvariantBroken } from "../../../lib/io/mod.ts";
+import { InvariantBroken } from "../../../lib/base/mod.ts";
 import { Admin, Consumer, Producer } from "../../../mod.ts";
 import { TestCluster } from "../../support/cluster.ts";
 

@@ -1,4 +1,4 @@
-/** Runs the consumer examples in docs/client.md as programs, and ends them with Ctrl-C. */
+/** Runs the consumer examples in docs/develop/client-library.md as programs, and ends them with Ctrl-C. */
 import { expect, test } from "bun:test";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { Broker, Consumer } from "../../../mod.ts";
 import { linesUntil } from "../../support/lines.ts";
 
 const root = join(import.meta.dir, "../../..");
-const page = await Bun.file(join(root, "docs/client.md")).text();
+const page = await Bun.file(join(root, "docs/develop/client-library.md")).text();
 
 /**
  * Runs the program in the code block with this name.
@@ -19,7 +19,7 @@ async function run(
   last: ((output: ReadableStream<Uint8Array>) => Promise<unknown>) | null,
 ): Promise<string> {
   const code = new RegExp(`^\`\`\`ts ${name}\\n([\\s\\S]*?)^\`\`\``, "m").exec(page)?.[1];
-  if (code === undefined) throw new Error(`docs/client.md has no example "${name}"`);
+  if (code === undefined) throw new Error(`docs/develop/client-library.md has no example "${name}"`);
   const folder = await mkdtemp(join(tmpdir(), "barnabas-page-"));
   try {
     const file = join(folder, "example.ts");
@@ -41,19 +41,19 @@ async function run(
   }
 }
 
-test("docs/client.md: a group reads every record", async () => {
+test("docs/develop/client-library.md: a group reads every record", async () => {
   await using broker = await Broker.start({ storage: "memory", topics: ["orders"] });
   await broker.produce("orders", [{ value: "tea" }, { value: null }, { value: "milk" }]);
   expect(await run("consumer", broker, (output) => linesUntil(output, /2 milk/))).toBe("0 tea\n2 milk\n");
 });
 
-test("docs/client.md: reading a partition from a timestamp", async () => {
+test("docs/develop/client-library.md: reading a partition from a timestamp", async () => {
   await using broker = await Broker.start({ storage: "memory", topics: ["orders"] });
   await broker.produce("orders", [{ value: "old", timestamp: 1_000 }, { value: "new" }]);
   expect(await run("assign", broker, null)).toBe("offset of the first record: 1\n");
 });
 
-test("docs/client.md: a transaction writes an invoice for each order", async () => {
+test("docs/develop/client-library.md: a transaction writes an invoice for each order", async () => {
   await using broker = await Broker.start({ storage: "memory", topics: ["orders", "invoices"] });
   const { bootstrapServers } = broker;
   await broker.produce("orders", [{ value: "tea" }, { value: "milk" }]);
@@ -68,17 +68,17 @@ test("docs/client.md: a transaction writes an invoice for each order", async () 
   expect(await consumer.committed([{ topic: "orders", partition: 0 }])).toMatchObject([{ offset: 2 }]);
 });
 
-test("docs/client.md: a worker gets the job that is sent after its start", async () => {
+test("docs/develop/client-library.md: a worker gets the job that is sent after its start", async () => {
   await using broker = await Broker.start({ storage: "memory" });
   expect(await run("worker", broker, (output) => linesUntil(output, /Sending/))).toBe("Sending to ada@example.com\n");
 });
 
-test("docs/queues.md starts with the same worker", async () => {
-  const [example] = /^```ts worker\n[^]*?^```/m.exec(await Bun.file(join(root, "docs/queues.md")).text())!;
+test("docs/develop/queues.md starts with the same worker", async () => {
+  const [example] = /^```ts worker\n[^]*?^```/m.exec(await Bun.file(join(root, "docs/develop/queues.md")).text())!;
   expect(page).toContain(example);
 });
 
-test("docs/client.md: a share consumer reads older records after a change of the group's settings", async () => {
+test("docs/develop/client-library.md: a share consumer reads older records after a change of the group's settings", async () => {
   await using broker = await Broker.start({ storage: "memory", topics: ["emails"] });
   await broker.produce("emails", [{ value: "ada@example.com" }]);
   await run("settings", broker, null);

@@ -1,5 +1,5 @@
 /**
- * Tests the statements of docs/operations.md with the executable (or the sources, if it is not built) and real clients. Separate from `bun
+ * Tests the statements of docs/operate/operations.md with the executable (or the sources, if it is not built) and real clients. Separate from `bun
  * test`, because it starts a process for each operation.
  */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, setDefaultTimeout, test } from "bun:test";

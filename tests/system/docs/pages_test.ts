@@ -4,7 +4,15 @@ import { type Block, blocksOf, PageRun, shows } from "../../support/docs/page.ts
 
 setDefaultTimeout(120_000);
 
-const PAGES = ["filters.md", "first_ten_minutes.md", "http-api.md", "limits.md", "queues.md", "security.md", "tiered-storage.md"];
+const PAGES = [
+  "develop/filters.md",
+  "start/first-ten-minutes.md",
+  "reference/http-api.md",
+  "reference/limits.md",
+  "develop/queues.md",
+  "operate/security.md",
+  "operate/tiered-storage.md",
+];
 
 describe("docs", () => {
   for (const page of PAGES) {
@@ -56,7 +64,7 @@ test("the cluster tour of README.md does what it says", async () => {
 
 test("the secure cluster of README.md uses commands that security.md runs", async () => {
   const [readme, page] = await Promise.all(
-    ["README.md", "docs/security.md"].map((path) => Bun.file(new URL(`../../../${path}`, import.meta.url)).text()),
+    ["README.md", "docs/operate/security.md"].map((path) => Bun.file(new URL(`../../../${path}`, import.meta.url)).text()),
   );
   const lines = blocksOf(/^## A secure cluster\n([^]*?)^## /m.exec(readme!)![1]!).flatMap(({ text }) => text.split("\n"));
   expect(lines.length).toBeGreaterThan(3);

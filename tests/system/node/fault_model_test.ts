@@ -1,4 +1,4 @@
-/** One disk fails while a node is stopped for maintenance (docs/fault-model.md). */
+/** One disk fails while a node is stopped for maintenance (docs/operate/fault-model.md). */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { Finding } from "../../../lib/admin/diagnosis/mod.ts";
 import { Producer } from "../../../lib/connect.ts";

@@ -1,4 +1,4 @@
-/** Creates a user's project that contains the examples of docs/embed.md, and runs commands in it. Installs no packages. */
+/** Creates a user's project that contains the examples of docs/develop/embed.md, and runs commands in it. Installs no packages. */
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -19,18 +19,18 @@ export async function run(cwd: string, ...command: readonly string[]): Promise<E
   return { code, text: out + error };
 }
 
-/** Returns the named code blocks of docs/embed.md, such as ```ts orders.test.ts. */
+/** Returns the named code blocks of docs/develop/embed.md, such as ```ts orders.test.ts. */
 export async function examples(): Promise<ReadonlyMap<string, string>> {
-  const page = await Bun.file(join(root, "docs/embed.md")).text();
+  const page = await Bun.file(join(root, "docs/develop/embed.md")).text();
   return new Map([...page.matchAll(/^```\w+ (\S+)\n([\s\S]*?)^```$/gm)].map(([, name, text]) => [name!, text!]));
 }
 
-/** Writes the examples, those of docs/client.md and a package.json. The examples use vitest; `bun:test` has the same functions. */
+/** Writes the examples, those of docs/develop/client-library.md and a package.json. The examples use vitest; `bun:test` has the same functions. */
 export async function writeProject(folder: string, runner: "vitest" | "bun:test"): Promise<readonly string[]> {
   await mkdir(folder, { recursive: true });
   const files = await examples();
   for (const [name, text] of files) await writeFile(join(folder, name), text.replace('from "vitest"', `from "${runner}"`));
-  const clientPage = await Bun.file(join(root, "docs/client.md")).text();
+  const clientPage = await Bun.file(join(root, "docs/develop/client-library.md")).text();
   for (const [i, [, text]] of [...clientPage.matchAll(/^```ts.*\n([\s\S]*?)^```$/gm)].entries()) {
     await writeFile(join(folder, `client_${i}.ts`), text!);
   }

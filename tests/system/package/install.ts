@@ -1,6 +1,6 @@
 /**
- * Installs the npm package as a user would: builds it, runs `npm pack` and `npm install` in an empty project, then the examples of docs/embed.md with
- * vitest, jest, `node:test` and `bun test`, in every supported version of Node.js, and the NestJS example of docs/kafkajs.md. Needs access to the npm
+ * Installs the npm package as a user would: builds it, runs `npm pack` and `npm install` in an empty project, then the examples of docs/develop/embed.md with
+ * vitest, jest, `node:test` and `bun test`, in every supported version of Node.js, and the NestJS example of docs/develop/kafkajs.md. Needs access to the npm
  * registry.
  */
 import { mkdtemp, readdir, rm } from "node:fs/promises";

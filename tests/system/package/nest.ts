@@ -1,4 +1,4 @@
-/** Runs the NestJS example of docs/kafkajs.md in a project that has NestJS. */
+/** Runs the NestJS example of docs/develop/kafkajs.md in a project that has NestJS. */
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Ended, root, run } from "./consumer.ts";
@@ -28,7 +28,7 @@ await broker.close();
 /** Sends and reads one order. The process must then end by itself. */
 export async function runNestExample(project: string): Promise<Ended> {
   const folder = join(project, "nest");
-  const [, example] = /^```ts nest\n([\s\S]*?)^```$/m.exec(await Bun.file(join(root, "docs/kafkajs.md")).text())!;
+  const [, example] = /^```ts nest\n([\s\S]*?)^```$/m.exec(await Bun.file(join(root, "docs/develop/kafkajs.md")).text())!;
   await mkdir(folder, { recursive: true });
   await writeFile(join(folder, "orders.ts"), example!.replace('"127.0.0.1:9092"', "process.env.BROKER!"));
   await writeFile(join(folder, "main.ts"), MAIN);

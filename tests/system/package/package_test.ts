@@ -50,7 +50,7 @@ describe("the npm package", () => {
     for (const file of ["mod.js", "cjs/mod.js"]) expect((await readFile(join(installed, file), "utf8")).includes(root)).toBe(false);
   });
 
-  test("runs the examples of docs/embed.md in Bun", async () => {
+  test("runs the examples of docs/develop/embed.md in Bun", async () => {
     expect(exampleNames.length).toBeGreaterThan(4);
     const ended = await run(project, "bun", "test", "--timeout", "60000");
     expect(ended.text).toContain(" 0 fail");

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { filesOf } from "../../../bench/page/draw.ts";
-import { type Metric, type Result, winnerOf } from "../../../bench/page/results.ts";
+import { type Metric, type Row, winnerOf } from "../../../bench/page/results.ts";
 
-const row = (metric: Metric, ours: number[], theirs: number[]): Result => ({
+const row = (metric: Metric, ours: number[], theirs: number[]): Row => ({
   metric,
   what: "a",
   values: { "Barnabas": ours, "Apache Kafka": theirs },

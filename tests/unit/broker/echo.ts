@@ -15,7 +15,7 @@ import {
   string,
   Writer,
 } from "../../../lib/protocol/mod.ts";
-import { InvariantBroken } from "../../../lib/io/mod.ts";
+import { InvariantBroken } from "../../../lib/base/mod.ts";
 import { join } from "../../support/broker/harness.ts";
 import { anyone } from "../../../lib/broker/security/access/rules.ts";
 

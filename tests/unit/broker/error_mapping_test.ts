@@ -2,7 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { apiFamilyOf, isUnexpected, kafkaErrorOf } from "../../../lib/broker/error_mapping.ts";
 import { HANDLERS } from "../../../lib/broker/mod.ts";
 import { NotController } from "../../../lib/controller/mod.ts";
-import { Closed, DeadlineExceeded, InvariantBroken, IoFailed, Overloaded } from "../../../lib/io/mod.ts";
+import { InvariantBroken } from "../../../lib/base/mod.ts";
+import { Closed, DeadlineExceeded, IoFailed, Overloaded } from "../../../lib/io/mod.ts";
 import { kafkaError } from "../../../lib/protocol/mod.ts";
 import { CorruptLog, DiskFull, OffsetOutOfRange, StorageFailed } from "../../../lib/storage/errors.ts";
 

@@ -4,8 +4,8 @@ import { flagsOf, isGroup } from "../../../lib/cli/framework/declare.ts";
 import { parseCommand } from "../../../lib/cli/framework/parse.ts";
 import { cliPage } from "../../../scripts/cli_page.ts";
 
-test("docs/cli.md is up to date: generate it with bun scripts/cli_page.ts", async () => {
-  expect(await Bun.file(new URL("../../../docs/cli.md", import.meta.url)).text()).toBe(await cliPage());
+test("docs/reference/cli.md is up to date: generate it with bun scripts/cli_page.ts", async () => {
+  expect(await Bun.file(new URL("../../../docs/reference/cli.md", import.meta.url)).text()).toBe(await cliPage());
 });
 
 test("declarations have matching summaries, descriptions for all flags and arguments, and examples", async () => {

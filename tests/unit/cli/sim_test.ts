@@ -34,7 +34,7 @@ test("sim --seed replays one run deterministically, and exits with 0 if it passe
 });
 
 test("sim --seed --trace prints the last events before the result", async () => {
-  expect((await sim(held, {}, "--seed", "5", "--trace")).out).toMatch(/^\d+\.\d{3} 0 \w+\n(?:.*\n)*Suite {6}storage\n/);
+  expect((await sim(held, {}, "--seed", "5", "--trace")).out).toMatch(/^\d+\.\d{3} 0 \w+\n(?:.*\n)*Suite {5}storage\n/);
 });
 
 test("sim exits with 1 after a violation, and prints the command to reproduce it", async () => {

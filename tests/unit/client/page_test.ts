@@ -1,4 +1,4 @@
-/** Runs the examples in docs/client.md and checks their output against the comments. */
+/** Runs the examples in docs/develop/client-library.md and checks their output against the comments. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,12 +7,12 @@ import type { Hono } from "hono";
 import { Broker } from "../../../mod.ts";
 
 const root = resolve(import.meta.dir, "../../..");
-const page = await Bun.file(join(root, "docs/client.md")).text();
+const page = await Bun.file(join(root, "docs/develop/client-library.md")).text();
 const examples = [...page.matchAll(/^```ts\n([\s\S]*?)^```/gm)].map(([, code]) => code!);
 
 const format = (value: unknown): string => typeof value === "string" ? value : JSON.stringify(value);
 
-test("docs/client.md: the examples print what their comments say", async () => {
+test("docs/develop/client-library.md: the examples print what their comments say", async () => {
   await using broker = await Broker.start({ storage: "memory", topics: ["orders"] });
   const folder = mkdtempSync(join(tmpdir(), "barnabas-page-"));
   const { log } = console;
@@ -36,11 +36,11 @@ test("docs/client.md: the examples print what their comments say", async () => {
   }
 });
 
-test("docs/kafkajs.md: the Hono example stores a record", async () => {
+test("docs/develop/kafkajs.md: the Hono example stores a record", async () => {
   await using broker = await Broker.start({ storage: "memory", topics: ["orders"] });
   const folder = mkdtempSync(join(root, "node_modules/.barnabas-page-"));
   try {
-    const text = await Bun.file(join(root, "docs/kafkajs.md")).text();
+    const text = await Bun.file(join(root, "docs/develop/kafkajs.md")).text();
     const code = /^```ts hono\n([\s\S]*?)^```/m.exec(text)![1]!;
     const file = join(folder, "example.ts");
     writeFileSync(

@@ -93,6 +93,6 @@ test("explained() formats one setting for the terminal", () => {
   ]);
 });
 
-test("docs/configuration.md is up to date: generate it with `bun run scripts/configuration_page.ts`", async () => {
-  expect(await Bun.file(new URL("../../../docs/configuration.md", import.meta.url)).text()).toBe(configurationPage());
+test("docs/reference/configuration.md is up to date: generate it with `bun run scripts/configuration_page.ts`", async () => {
+  expect(await Bun.file(new URL("../../../docs/reference/configuration.md", import.meta.url)).text()).toBe(configurationPage());
 });

@@ -1,6 +1,7 @@
 /** Shards must load without a request of a client: their timers end transactions and sessions whose clients are gone. */
 import { expect, test } from "bun:test";
-import { InvariantBroken, unpooled } from "../../../lib/io/mod.ts";
+import { InvariantBroken } from "../../../lib/base/mod.ts";
+import { unpooled } from "../../../lib/io/mod.ts";
 import { nodeId, OFFSETS_TOPIC } from "../../../lib/protocol/mod.ts";
 import type { LocalPartition } from "../../../lib/replication/mod.ts";
 import { settle } from "../broker/handlers/broker_setup.ts";

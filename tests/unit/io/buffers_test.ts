@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { BufferPool, ByteBudget, InvariantBroken, type Piece, SLAB_BYTES } from "../../../lib/io/mod.ts";
+import { InvariantBroken } from "../../../lib/base/mod.ts";
+import { BufferPool, ByteBudget, type Piece, SLAB_BYTES } from "../../../lib/io/mod.ts";
 
 describe("BufferPool", () => {
   test("drops unused buffers of old sizes in favour of the sizes in use", () => {

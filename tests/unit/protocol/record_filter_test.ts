@@ -192,8 +192,8 @@ test.each([
   ["a slow pattern", 'value.matches("(a|aa){50}b")', "a".repeat(5_000)],
 ])("a filter stops at its limit: %s", async (_, filter, value) => expect(await resultOf(filter, value)).toBe("tooCostly"));
 
-test("the conditions in docs/filters.md match an order", async () => {
-  const page = await Bun.file(new URL("../../../docs/filters.md", import.meta.url)).text();
+test("the conditions in docs/develop/filters.md match an order", async () => {
+  const page = await Bun.file(new URL("../../../docs/develop/filters.md", import.meta.url)).text();
   const order = '{"status":"paid","total":120,"items":[{"sku":"A","unit price":1.5}],"tags":["gift"],"createdAt":"2026-01-31T12:00:00Z"}';
   const example = { ...withValue(order), key: Buffer.from("A-1"), headers: [{ key: "trace-id", value: Buffer.from("5f2a") }] };
   for (const filter of /```js\n([^`]+)\n```/.exec(page)![1]!.split("\n")) {

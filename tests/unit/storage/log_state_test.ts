@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { InvariantBroken } from "../../../lib/invariant.ts";
+import { InvariantBroken } from "../../../lib/base/mod.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
 import { patchBaseOffset } from "../../../lib/protocol/records/mod.ts";
 import { LogState } from "../../../lib/storage/log/log_state.ts";

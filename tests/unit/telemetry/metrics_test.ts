@@ -87,9 +87,9 @@ describe("the contract", () => {
     expect(wrong.map(({ name }) => name)).toEqual([]);
   });
 
-  test("matches docs/metrics.md", async () => {
+  test("matches docs/reference/metrics.md", async () => {
     // If this fails after a change, update the page: bun run scripts/metrics_page.ts
-    expect(await Bun.file(new URL("../../../docs/metrics.md", import.meta.url)).text()).toBe(metricsPage());
+    expect(await Bun.file(new URL("../../../docs/reference/metrics.md", import.meta.url)).text()).toBe(metricsPage());
   });
 
   test("uses only declared metrics and labels in alerts", () => {

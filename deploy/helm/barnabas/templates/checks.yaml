@@ -42,7 +42,7 @@
     {{- $old := get $installed $key }}
     {{- if ne $old $new }}
       {{- $why := hasPrefix "storage" $key | ternary "Kubernetes cannot change the volumes of a StatefulSet" "restarted nodes could not talk to the others" }}
-      {{- fail (printf "Cannot change %s from %q to %q: %s. Keep the value, for example with --reuse-values. See docs/helm.md" $key $old $new $why) }}
+      {{- fail (printf "Cannot change %s from %q to %q: %s. Keep the value, for example with --reuse-values. See docs/operate/helm.md" $key $old $new $why) }}
     {{- end }}
   {{- end }}
 {{- end }}

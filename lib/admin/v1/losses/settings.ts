@@ -12,7 +12,8 @@ import {
   UNDO_SETTING,
   type Undoable,
 } from "../../../config/mod.ts";
-import { type Deadline, InvariantBroken } from "../../../io/mod.ts";
+import { InvariantBroken } from "../../../base/mod.ts";
+import type { Deadline } from "../../../io/mod.ts";
 import { DescribeConfigs, type NodeId, nodeId } from "../../../protocol/mod.ts";
 import { hasTieredPartitions, type TopicImage } from "../../../state/mod.ts";
 import { logOf } from "../../../telemetry/mod.ts";

@@ -3,7 +3,7 @@
  * if the bytes are not valid in the requested one.
  */
 import { z } from "@hono/zod-openapi";
-import { jsonProblem } from "../../../protocol/mod.ts";
+import { jsonProblem } from "../../../base/mod.ts";
 import { field, subjectName } from "../params.ts";
 
 export const FORMATS = ["text", "json", "hex", "base64"] as const;

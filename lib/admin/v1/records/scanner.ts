@@ -1,6 +1,7 @@
 /** Runs one step of a search or tail. The leader of each partition applies the filter, so that only matches cross the network. */
 import { type Call, isUnexpected, leaderOf, offsetAt } from "../../../broker/mod.ts";
-import { type Cpu, createCpu, type Deadline, InvariantBroken, narrow } from "../../../io/mod.ts";
+import { InvariantBroken } from "../../../base/mod.ts";
+import { type Cpu, createCpu, type Deadline, narrow } from "../../../io/mod.ts";
 import { compileFilter, type Int64, InvalidFilter, type NodeId, type RecordFilter } from "../../../protocol/mod.ts";
 import type { RegistryServices } from "../../../registry/mod.ts";
 import type { Partition } from "../../../replication/types.ts";

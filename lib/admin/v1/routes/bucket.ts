@@ -25,7 +25,7 @@ const LIMIT = { min: 0, max: 1_000_000, default: 100, example: 20 };
 /** @throws {Refused} */
 function bucketOf({ bucket, services }: AdminContext): Bucket {
   if (bucket !== null) return bucket;
-  const advice = 'start all nodes with "--bucket s3://NAME/PREFIX". See docs/bucket.md';
+  const advice = 'start all nodes with "--bucket s3://NAME/PREFIX". See docs/operate/bucket.md';
   throw new Refused(problemOf("not-found", `Node ${services.nodeId} has no bucket: ${advice}`));
 }
 

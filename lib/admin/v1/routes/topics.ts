@@ -1,6 +1,6 @@
 /** Operations on topics: list, create, show, delete, and add partitions. */
 import { z } from "@hono/zod-openapi";
-import { invariant } from "../../../io/mod.ts";
+import { invariant } from "../../../base/mod.ts";
 import { targetReplicas, type TopicImage } from "../../../state/mod.ts";
 import { type Call, type Services, topicChanges } from "../../../broker/mod.ts";
 import { checkPermission } from "../../denial.ts";

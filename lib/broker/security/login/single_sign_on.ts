@@ -4,7 +4,8 @@
  */
 import * as oauth from "oauth4webapi";
 import type { SignOnRules } from "../../../config/mod.ts";
-import { type Deadline, DeadlineExceeded, InvariantBroken, type Io } from "../../../io/mod.ts";
+import { InvariantBroken } from "../../../base/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io } from "../../../io/mod.ts";
 import { hash, SaslFailed } from "../../../protocol/mod.ts";
 import { claimAt, type Claims, type TokenUser, userOf } from "./claims.ts";
 import type { SignOnReturn, SignOnStart } from "./types.ts";

@@ -3,7 +3,7 @@
  * node:zlib, because Bun's own functions cannot limit their output. node:zlib is slow to load, so it is loaded on first use.
  */
 import { createRequire } from "node:module";
-import { once } from "../../once.ts";
+import { once } from "../../../base/mod.ts";
 import type { CompressionType } from "../batch.ts";
 import { CompressionUnavailable, CorruptRecords, DecompressionLimitExceeded } from "../errors.ts";
 import { gunzipOneMember } from "./gzip.ts";

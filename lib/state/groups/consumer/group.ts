@@ -1,7 +1,7 @@
 /**
  * The members, target assignment and partitions of a consumer group. `heartbeat.ts` has the rules that change it. Source: KIP-848.
  */
-import { invariant } from "../../../invariant.ts";
+import { invariant } from "../../../base/mod.ts";
 import type { Uuid } from "../../../protocol/ids.ts";
 import type { Int64 } from "../../../protocol/int64.ts";
 import type { GroupRecord } from "../types.ts";

@@ -2,7 +2,7 @@
  * The rules that give each partition at most one owner in a consumer group. They are checked when the coordinator decides an assignment.
  * Assignments from the log, or from the leader of a classic group that is upgraded, are input and may be wrong.
  */
-import { invariant } from "../../../invariant.ts";
+import { invariant } from "../../../base/mod.ts";
 import type { Uuid } from "../../../protocol/ids.ts";
 import type { MemberAssignment } from "./assignment.ts";
 import type { AssignorInput } from "./assignor.ts";

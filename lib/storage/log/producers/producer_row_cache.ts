@@ -5,7 +5,7 @@
  * Each change moves a producer to the end of the log's map of producers. The unchanged producers therefore come first, in the same order
  * as in the cached text.
  */
-import { invariant } from "../../../io/mod.ts";
+import { invariant } from "../../../base/mod.ts";
 import { isBelow, type Producer, producerAt, rowOf } from "./producer_rows.ts";
 
 export class ProducerRowCache {

@@ -4,7 +4,8 @@ import { X509Certificate } from "node:crypto";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { broken, type InvalidCredentials, type Io, loadCredentials, watchCredentials } from "../../../../lib/io/mod.ts";
+import { broken } from "../../../../lib/base/mod.ts";
+import { type InvalidCredentials, type Io, loadCredentials, watchCredentials } from "../../../../lib/io/mod.ts";
 import { createRealIo } from "../../../../lib/io/real/mod.ts";
 import { createAuthority, issueCertificate } from "../../../../lib/io/tls/issue.ts";
 

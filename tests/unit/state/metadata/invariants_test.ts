@@ -1,6 +1,6 @@
 /** The checks of metadata decisions fire for wrong records, and for no command. */
 import { expect, test } from "bun:test";
-import { InvariantBroken } from "../../../../lib/io/mod.ts";
+import { InvariantBroken } from "../../../../lib/base/mod.ts";
 import { nodeId, uuidFromBytes } from "../../../../lib/protocol/mod.ts";
 import { Draws } from "../../../../lib/sim/mod.ts";
 import { checkDecision } from "../../../../lib/state/metadata/invariants.ts";

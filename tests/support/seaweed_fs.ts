@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
 import { freePort } from "./free_ports.ts";
 import { ownFolder, removeFolder } from "./own_folder.ts";
+import { lasts } from "./wait.ts";
 
 const START_MS_MAX = 90_000;
 const USERS = { owner: ["Admin", "Read", "Write", "List"], reader: ["Read", "List"] };
@@ -54,7 +55,7 @@ export async function startSeaweedFs(program: string): Promise<SeaweedFs> {
   const client = new AwsClient({ accessKeyId, secretAccessKey, service: "s3", retries: 0 });
   const put = (path: string, body: string) => client.fetch(endpoint + path, { method: "PUT", body }).then(({ ok }) => ok, () => false);
   // The server reports no readiness. It holds back the second write until 15 seconds after its start.
-  for (const endMs = performance.now() + START_MS_MAX; child.exitCode === null && performance.now() < endMs; await Bun.sleep(50)) {
+  for (const endMs = performance.now() + START_MS_MAX; child.exitCode === null && performance.now() < endMs; await lasts(50)) {
     await put("/bucket", "");
     if (await put("/bucket/ready", "1") && await put("/bucket/ready", "2")) return server;
   }

@@ -136,8 +136,11 @@ export function heldBackTests(file: Source): readonly string[] {
 /** Finds tests that sleep. They would be slow, and fail on a busy machine. A timeout is allowed. */
 export function sleepingTests(file: Source): readonly string[] {
   return findAll(file, file.code, [
-    { pattern: /\bBun\s*\.\s*sleep(?:Sync)?\b/, why: "sleeps on the real clock" },
-    { pattern: /new\s+Promise(?:<[^>]*>)?\(\s*\(?(\w+)\)?\s*=>\s*setTimeout\(\s*\1\s*,/, why: "sleeps on the real clock" },
+    { pattern: /\bBun\s*\.\s*sleep(?:Sync)?\b/, why: "sleeps on the real clock: see tests/support/wait.ts" },
+    {
+      pattern: /new\s+Promise(?:<[^>]*>)?\(\s*\(?(\w+)\)?\s*=>\s*setTimeout\(\s*\1\s*,/,
+      why: "sleeps on the real clock: see tests/support/wait.ts",
+    },
   ]);
 }
 

@@ -339,7 +339,10 @@ describe("tests", () => {
     checkRule(rules.sleepingTests, "tests/a_test.ts", ["await Bun.sleep(5);", "await new Promise((resolve) => setTimeout(resolve, 5));"], [
       "const late = setTimeout(() => fail(), 60_000);",
     ]);
-    expect(tests.filter(({ path }) => path.endsWith("_test.ts")).flatMap(rules.sleepingTests)).toEqual([]);
+    // own_folder.ts also runs while the process exits, where it can only poll synchronously.
+    expect(tests.filter(({ path }) => path !== "tests/support/own_folder.ts").flatMap(rules.sleepingTests)).toEqual([]);
+    const usesLasts = ({ path, code }: Source) => path.endsWith("_test.ts") && /\blasts\(/.test(code);
+    expect(tests.filter(usesLasts).map(({ path }) => path)).toEqual([]);
   });
 });
 

@@ -12,6 +12,7 @@ import { TestAuthority } from "../../support/security/certificates.ts";
 import { freePort } from "../../support/free_ports.ts";
 import { executable } from "../../support/processes/broker.ts";
 import { run } from "../../support/processes/process.ts";
+import { lasts } from "../../support/wait.ts";
 
 const TEST_MS = 120_000;
 const SESSION_MS = 3_000;
@@ -199,7 +200,7 @@ test("KIP-368: a connection outlives its first session", async () => {
   await call();
   const before = logins;
   // Only the broker's clock ends a session, so this test has to wait.
-  await Bun.sleep(SESSION_MS + 100);
+  await lasts(SESSION_MS + 100);
   await call();
   expect({ logins, lost: cluster.connectionFailures }).toEqual({ logins: before + 1, lost: 0 });
 }, TEST_MS);

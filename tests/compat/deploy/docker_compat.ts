@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Container, docker, EXECUTABLE, hasDocker, IMAGE, PROJECT, useImage } from "../support/docker.ts";
 import { mustRun, run } from "../../support/processes/process.ts";
-import { eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
 import { freePort } from "../../support/free_ports.ts";
 
 setDefaultTimeout(180_000);

@@ -1,7 +1,7 @@
 /** Runs commands in a new namespace of the cluster that `kubectl` finds. */
 import manifest from "../../../package.json" with { type: "json" };
 import { mustRun, run } from "../../support/processes/process.ts";
-import { eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
 
 /** The nodes of the cluster must already have this image. It is never pulled, so no test starts in a cluster that was not prepared. */
 export const IMAGE = process.env["KUBERNETES_IMAGE"] ?? `barnabas:${manifest.version}`;

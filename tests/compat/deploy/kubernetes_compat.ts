@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { EXECUTABLE, PROJECT } from "../support/docker.ts";
 import * as install from "../../support/processes/install.ts";
 import { mustRun } from "../../support/processes/process.ts";
-import { eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
 import { CHART, orSkip } from "./helm/release.ts";
 import { hasKubernetes, IMAGE, Namespace } from "./kubernetes.ts";
 

@@ -13,6 +13,7 @@ import {
   Writer,
   ZERO_UUID,
 } from "../../../lib/protocol/mod.ts";
+import { eventually } from "../../support/wait.ts";
 
 export interface Step {
   readonly label: string;
@@ -175,11 +176,7 @@ export class Peer {
  * @param what describes the condition for the error message: `topic "orders" is served`.
  */
 export async function until(bootstrap: string, what: string, condition: (peer: Peer) => Promise<boolean>): Promise<void> {
-  for (let tries = 0; tries < 1_000; tries++) {
-    if (await condition(new Peer(bootstrap))) return;
-    await Bun.sleep(20);
-  }
-  throw new Error(`Gave up waiting until ${what} at "${bootstrap}"`);
+  await eventually(`"${bootstrap}", until ${what}`, () => condition(new Peer(bootstrap)));
 }
 
 const frameOf = (api: AnyApi, apiVersion: number, correlationId: number, request: unknown): Uint8Array[] =>

@@ -1,8 +1,8 @@
-/** Tests the tools of Apache Kafka 4.4.0 that move partitions, change voters and remove brokers, as docs/operate/moves.md and docs/operate/scaling.md describe them. */
+/** Tests the tools of Apache Kafka 4.4.0 that move partitions, change voters and remove brokers, as docs/operate/scaling.md describes them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { ElasticCluster } from "../../support/real_cluster/elastic.ts";
-import { eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { testsCluster } from "../../support/processes/broker.ts";
 import { javaTools } from "../../support/processes/install.ts";

@@ -5,7 +5,7 @@ import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import manifest from "../../../package.json" with { type: "json" };
-import { eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
 import { type Finished, mustRun, run } from "../../support/processes/process.ts";
 
 export const PROJECT = resolve(import.meta.dir, "../../..");

@@ -4,6 +4,7 @@
  */
 import { type MemoryUse, MemoryWatch } from "./memory.ts";
 import { type Input, must, type Target } from "./target.ts";
+import { lasts } from "../../support/wait.ts";
 
 const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
 const LATE_MS = 30;
@@ -54,7 +55,7 @@ export function guarded(target: Target): Target {
     async close() {
       await target.close?.();
       // Wait for timers of the last input.
-      await Bun.sleep(LATE_MS);
+      await lasts(LATE_MS);
       throwUncaught();
     },
   };

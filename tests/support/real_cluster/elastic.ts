@@ -1,11 +1,11 @@
-/** A cluster of the executable that begins as one node. Further nodes join it. The commands are those of docs/operate/join.md and docs/operate/scaling.md. */
+/** A cluster of the executable that begins as one node. Further nodes join it. The commands are those of docs/operate/scaling.md. */
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { executable } from "../processes/broker.ts";
 import { mustRun } from "../processes/process.ts";
 import { freePort } from "../free_ports.ts";
 import { linesUntil } from "../lines.ts";
-import { eventually } from "./metadata.ts";
+import { eventually } from "../wait.ts";
 import type { Cluster } from "./nodes.ts";
 
 const freeAddress = (): string => `127.0.0.1:${freePort()}`;

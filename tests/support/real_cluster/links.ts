@@ -3,6 +3,7 @@
  * stopped data again, so the proxy passes it on when the fault ends.
  */
 import { createServer, type Server, Socket } from "node:net";
+import { lasts } from "../wait.ts";
 
 /** `there`: from the node that opened the connection to the other one. `back`: the opposite. */
 export type Direction = "there" | "back";
@@ -83,7 +84,7 @@ export class Link {
   #pass(connection: Connection, from: Socket, to: Socket, direction: Direction): void {
     let passed: Promise<unknown> = Promise.resolve();
     const inOrder = (run: () => void): void => {
-      passed = Promise.all([passed, this.delayMs > 0 && Bun.sleep(this.delayMs)]).then(() => this.#whenOpen(direction, run));
+      passed = Promise.all([passed, this.delayMs > 0 && lasts(this.delayMs)]).then(() => this.#whenOpen(direction, run));
     };
     from.on("data", (chunk: Buffer) => {
       if (this.delayMs === 0) from.pause(); // A slow link carries many chunks at once.

@@ -2,6 +2,7 @@
 import { ask, send } from "../processes/wire.ts";
 import { CreateTopics, DescribeCluster, DescribeQuorum, errorName, ListOffsets, Metadata } from "../../../lib/protocol/mod.ts";
 import { type Cluster, NODES } from "./nodes.ts";
+import { eventually } from "../wait.ts";
 
 interface Partition {
   readonly partitionIndex: number;
@@ -13,25 +14,6 @@ interface Partition {
 const toAssignment = (brokerIds: readonly number[], partitionIndex: number) => ({ partitionIndex, brokerIds });
 
 const isFullyInSync = ({ leaderId, isrNodes }: Partition): boolean => leaderId > 0 && isrNodes.length === NODES.length;
-
-const TRY_AGAIN_MS = 50;
-const WAIT_MS = 60_000;
-
-/** Repeats `attempt` until it returns a value other than null. Errors are kept for the message after a timeout. */
-export async function eventually<T>(what: string, attempt: () => Promise<T | null>, waitMs = WAIT_MS): Promise<T> {
-  const until = performance.now() + waitMs;
-  let problem: unknown = "not yet";
-  while (performance.now() < until) {
-    try {
-      const found = await attempt();
-      if (found !== null) return found;
-    } catch (error) {
-      problem = error;
-    }
-    await Bun.sleep(TRY_AGAIN_MS);
-  }
-  throw new Error(`Waited ${waitMs / 1000} s for ${what}: ${problem}`);
-}
 
 /**
  * Creates a topic.

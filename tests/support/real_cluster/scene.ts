@@ -1,7 +1,8 @@
 /** A cluster with producers and a consumer group, and the faults that it must survive. */
 import { type Checked, checkTopic, unreadBy } from "./check.ts";
 import { type Client, groupMember, javaProducer, librdkafkaProducer, type Place } from "./clients.ts";
-import { allInSync, askForEnds, brokersOf, createTopic, eventually, metadataLeader, partitionsOf } from "./metadata.ts";
+import { eventually } from "../wait.ts";
+import { allInSync, askForEnds, brokersOf, createTopic, metadataLeader, partitionsOf } from "./metadata.ts";
 import { type BarnabasCluster, type Cluster, NODES } from "./nodes.ts";
 
 export interface SceneOptions extends Pick<Place, "directory" | "requestTimeoutMs" | "librdkafka"> {

@@ -28,6 +28,7 @@ import { VERSION_FEATURE, VERSION_LEVEL_MAX } from "../../../lib/state/mod.ts";
 import { FakeBackpressure, FakeSocket } from "../broker/fake_socket.ts";
 import { join } from "../broker/harness.ts";
 import { ManualTime } from "../io/manual_time.ts";
+import { lasts } from "../wait.ts";
 
 export const LISTENER = "SASL_PLAINTEXT";
 export const PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required";
@@ -115,7 +116,7 @@ export class LoginPort {
   async until(isDone: () => boolean): Promise<void> {
     for (await this.time.settle(); !isDone(); await this.time.settle()) {
       // Signatures are verified on other threads, so the manual clock must not run ahead of them.
-      if (this.isWaitingForThreads) await new Promise((resolve) => setTimeout(resolve, 2));
+      if (this.isWaitingForThreads) await lasts(2);
       this.time.advance(10);
     }
   }

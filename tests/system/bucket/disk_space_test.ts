@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { Producer } from "../../../lib/connect.ts";
 import { unpooled } from "../../../lib/io/mod.ts";
 import { encodeBatch } from "../../../lib/protocol/mod.ts";
-import { eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
 import type { TestCluster } from "../../support/cluster.ts";
 import { adminOf, copyAll, useBuckets, write } from "./clusters.ts";
 

@@ -7,7 +7,7 @@ import { readContents } from "../../../lib/bucket/mod.ts";
 import type { ObjectStore } from "../../../lib/io/mod.ts";
 import { executable } from "../../support/processes/broker.ts";
 import { mustRun } from "../../support/processes/process.ts";
-import { eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
 import { io } from "../../support/io/store_contract.ts";
 import { freePort } from "../../support/free_ports.ts";
 import { linesUntil } from "../../support/lines.ts";

@@ -5,7 +5,8 @@ import { CreateTopics, errorName } from "../../../lib/protocol/mod.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { checkTopic } from "../../support/real_cluster/check.ts";
 import { librdkafkaProducer } from "../../support/real_cluster/clients.ts";
-import { allInSync, createTopic, eventually, partitionsOf } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
+import { allInSync, createTopic, partitionsOf } from "../../support/real_cluster/metadata.ts";
 import { BarnabasCluster, type BarnabasOptions, NODES } from "../../support/real_cluster/nodes.ts";
 
 const TIMEOUT_MS = 120_000;

@@ -10,6 +10,7 @@ import { launch } from "../../support/processes/broker.ts";
 import { kcat, strace } from "../../support/processes/install.ts";
 import { type Finished, mustRun, run } from "../../support/processes/process.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
+import { eventually } from "../../support/wait.ts";
 
 let directory: string;
 let broker: Awaited<ReturnType<typeof launch>>;
@@ -96,14 +97,12 @@ async function ready(): Promise<{ readonly status: number; readonly body: string
   return { status: response.status, body: await response.text() };
 }
 
-/** Polls `/readyz` until it returns the expected status, a limited number of times. */
-async function readyUntil(status: number): Promise<string> {
-  for (let attempts = 0; attempts < 2000; attempts++) {
+/** Waits until `/readyz` returns the expected status, and returns its body. */
+function readyUntil(status: number): Promise<string> {
+  return eventually(`status ${status} of /readyz`, async () => {
     const answer = await ready();
-    if (answer.status === status) return answer.body;
-    await Bun.sleep(10);
-  }
-  throw new Error(`/readyz never answered ${status}`);
+    return answer.status === status && answer.body;
+  });
 }
 
 describe.each([["growing", false], ["preallocated", true]])("with a %s WAL file", (_, isPreallocated) => {

@@ -7,7 +7,8 @@ import { run } from "../../support/processes/process.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { type Client, librdkafkaProducer } from "../../support/real_cluster/clients.ts";
-import { allInSync, createTopic, eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
+import { allInSync, createTopic } from "../../support/real_cluster/metadata.ts";
 import { BarnabasCluster, NODES } from "../../support/real_cluster/nodes.ts";
 
 setDefaultTimeout(120_000);

@@ -220,3 +220,15 @@ test(`all oracles accept ${rounds} rounds with ${faultsPerRound} faults each (HI
     console.log(`history: seed ${seed}, ${rounds} rounds; ${numbers}; faults: ${faults}`);
   }
 }, rounds * 10 * 60_000);
+
+// Without a C compiler, the rounds have no faults of the disk. The skipped test shows this in the totals.
+test.skipIf(Bun.which("cc") === null || process.platform !== "linux")("the rounds can make the disk fail", async () => {
+  const directory = ownFolder("barnabas-shim-");
+  try {
+    const shim = await Shim.make(directory);
+    expect(shim).toBeInstanceOf(Shim);
+    (shim as Shim).close();
+  } finally {
+    removeFolder(directory);
+  }
+});

@@ -10,7 +10,8 @@ import { executable } from "../../support/processes/broker.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { checkTopic } from "../../support/real_cluster/check.ts";
 import { type Client, librdkafkaProducer, type Place } from "../../support/real_cluster/clients.ts";
-import { allInSync, allVote, createTopic, eventually, partitionsOf } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
+import { allInSync, allVote, createTopic, partitionsOf } from "../../support/real_cluster/metadata.ts";
 import { BarnabasCluster, NODES } from "../../support/real_cluster/nodes.ts";
 
 setDefaultTimeout(120_000);

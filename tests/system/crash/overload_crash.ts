@@ -13,6 +13,7 @@ import { LimitedCluster, MEMORY_BYTES, QUIET_TOPIC } from "./overload/limited_cl
 import { CALLERS, isFlood } from "./overload/run_callers.ts";
 import { clientOptions, type Target } from "./overload/target.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
+import { lasts } from "../../support/wait.ts";
 
 const seconds = Number(process.env["OVERLOAD_SECONDS"] ?? 20);
 const names = process.env["OVERLOAD_CALLERS"]?.split(",") ?? Object.keys(CALLERS);
@@ -50,7 +51,7 @@ async function workNormally(target: Target, disturb: () => Promise<void>): Promi
   const warmUps = waits.length;
   let isDisturbed = true;
   const sending = (async () => {
-    while (isDisturbed) await Promise.all([send(), Bun.sleep(SEND_EVERY_MS)]);
+    while (isDisturbed) await Promise.all([send(), lasts(SEND_EVERY_MS)]);
   })();
   const receiving = (async () => {
     while (isDisturbed) await receive();
@@ -76,7 +77,7 @@ test("no caller can exhaust a node, and normal clients keep working", async () =
         stdin: "pipe",
       });
       // On a slow machine, some callers need longer than the duration to get their turn.
-      while (callers.exitCode === null && !isTraced(newLines())) await Bun.sleep(1_000);
+      while (callers.exitCode === null && !isTraced(newLines())) await lasts(1_000);
       await callers.stdin.end();
       expect(await callers.exited).toBe(0);
       floods = await new Response(callers.stdout).json() as typeof floods;

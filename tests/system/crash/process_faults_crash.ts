@@ -13,6 +13,7 @@ import { KafkaClient } from "../../support/node/kafka_client.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { isRefused, mustStart, type Refused, type Running, start } from "./support/executable.ts";
 import { HonestClient } from "./support/honest.ts";
+import { lasts } from "../../support/wait.ts";
 
 const MS = 60_000;
 const STOPPED_MS = 5_000;
@@ -50,7 +51,7 @@ test("a node that is suspended for 5 s under load continues without client error
   const honest = new HonestClient(node.port, "honest");
   await honest.goesOn(20);
   process.kill(node.pid, "SIGSTOP");
-  await Bun.sleep(STOPPED_MS);
+  await lasts(STOPPED_MS);
   process.kill(node.pid, "SIGCONT");
   await honest.goesOn(50);
   expect(await honest.stop()).toEqual([]);

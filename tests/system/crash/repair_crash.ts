@@ -6,7 +6,8 @@ import { executable } from "../../support/processes/broker.ts";
 import { python } from "../../support/processes/install.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { ownFolder, removeFolder } from "../../support/own_folder.ts";
-import { allInSync, createTopic, eventually, partitionsOf, preferredLeaders } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
+import { allInSync, createTopic, partitionsOf, preferredLeaders } from "../../support/real_cluster/metadata.ts";
 import { BarnabasCluster, NODES } from "../../support/real_cluster/nodes.ts";
 import { changeByte, largestSegment } from "../../support/real_cluster/segments.ts";
 

@@ -7,7 +7,7 @@ import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Admin, Consumer, Producer } from "../../../mod.ts";
-import { eventually } from "../../support/real_cluster/metadata.ts";
+import { eventually } from "../../support/wait.ts";
 import { freePort } from "../../support/free_ports.ts";
 import { linesUntil } from "../../support/lines.ts";
 

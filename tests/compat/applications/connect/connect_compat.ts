@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mavenDependencies, postgresql } from "../../../support/processes/install.ts";
-import { eventually } from "../../../support/real_cluster/metadata.ts";
+import { eventually } from "../../../support/wait.ts";
 import { freePorts } from "../../../support/free_ports.ts";
 import { installOrSkip, OUTPUT, type Scene, withScene } from "../scene.ts";
 import { insertNumbers, startPostgresql } from "./postgresql.ts";

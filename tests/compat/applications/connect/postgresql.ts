@@ -3,7 +3,7 @@ import { SQL } from "bun";
 import { chmodSync, chownSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { mustRun } from "../../../support/processes/process.ts";
-import { eventually } from "../../../support/real_cluster/metadata.ts";
+import { eventually, lasts } from "../../../support/wait.ts";
 import { freePort } from "../../../support/free_ports.ts";
 import type { Input, Scene } from "../scene.ts";
 
@@ -46,7 +46,7 @@ export async function insertNumbers({ clients, cleanUps }: Scene, port: number):
     while (!isStopping) {
       await sql`INSERT INTO numbers VALUES (${count})`;
       count++;
-      await Bun.sleep(INSERT_INTERVAL_MS);
+      await lasts(INSERT_INTERVAL_MS);
     }
   }
   const inserted = insert().catch((error: unknown) => clients.problem(`cannot insert ${count}: ${error}`));

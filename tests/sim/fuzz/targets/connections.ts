@@ -28,6 +28,7 @@ import { type InMemoryNode, startInMemory, TOPICS } from "../in_memory_node.ts";
 import { encodedMessage, type ValueSource, withOtherLength } from "../message_values.ts";
 import { BOUNDARIES, mutate, spliced } from "../mutate.ts";
 import { type Input, must, type Target } from "../target.ts";
+import { lasts } from "../../../support/wait.ts";
 
 const SERVED = APIS.filter(({ key }) => HANDLERS.some(({ api }) => api.key === key));
 const BY_KEY = new Map(SERVED.map((api) => [api.key, api]));
@@ -194,7 +195,7 @@ async function checkNode(): Promise<void> {
   must(socket.written.length > 0, () => `The node does not respond any more${socket.isClosed ? ": it closed the connection" : ""}`);
   socket.destroy();
   let held = "";
-  while ((held = heldResources()) !== "" && performance.now() < until) await Bun.sleep(5);
+  while ((held = heldResources()) !== "" && performance.now() < until) await lasts(5);
   must(held === "", () => `No client is connected, but the node still holds ${held}`);
   must(node!.fatal.length === 0, () => `The node stopped: ${node!.fatal.join("; ")}`);
 }

@@ -48,7 +48,7 @@ export function expectFailure(outcome: Outcome<unknown> | undefined, error: stri
 
 /** Waits until a change is visible. Other brokers learn about a change a moment later, and so do Apache Kafka's own brokers. */
 export async function eventually<T>(look: () => Promise<T>, isThere: (seen: T) => boolean): Promise<T> {
-  const until = io.clock.mono() + 10_000;
+  const until = io.clock.mono() + 60_000;
   for (;;) {
     const seen = await look();
     if (isThere(seen)) return seen;

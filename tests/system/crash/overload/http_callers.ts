@@ -1,6 +1,7 @@
 /** Callers that try to exhaust a node over HTTP. */
 import { connect } from "node:tls";
 import { authorizationOf, type Caller, repeat, request, type Target, WRITER_TOPIC } from "./target.ts";
+import { lasts } from "../../../support/wait.ts";
 
 /** Time after which a caller gives up a connection that the node has kept open. */
 const HOLD_MS = 10_000;
@@ -20,7 +21,7 @@ const sendWithoutReading = (count: number, textOf: (target: Target) => string): 
     stop.removeEventListener("abort", resolve);
     clearTimeout(timer);
     socket.destroy();
-    await Bun.sleep(RECONNECT_MS);
+    await lasts(RECONNECT_MS);
   };
   await Promise.all(Array.from({ length: count }, (_, index) => repeat(stop, () => hold(index))));
 };

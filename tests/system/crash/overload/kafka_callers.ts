@@ -16,6 +16,7 @@ import {
   ZERO_UUID,
 } from "../../../../lib/protocol/mod.ts";
 import { authorizationOf, type Caller, clientOptions, type Login, repeat, type Target } from "./target.ts";
+import { lasts } from "../../../support/wait.ts";
 
 /** The floods write to this topic. It has one partition for each node, and the writer may use it. */
 export const FLOOD_TOPIC = "flood";
@@ -77,7 +78,7 @@ async function withConnections(
   stop.addEventListener("abort", () => sockets.forEach((socket) => socket.destroy()));
   await Promise.all(Array.from({ length: count }, async (_, index) => {
     const node = index % target.nodes.length;
-    await Bun.sleep(index * OPEN_EVERY_MS);
+    await lasts(index * OPEN_EVERY_MS);
     await repeat(stop, async () => {
       // `nextEvent` reports an error, because the connection closes after it.
       const socket = connect({ ...target.nodes[node]!.kafka, secureContext }).on("error", () => {});
@@ -88,7 +89,7 @@ async function withConnections(
         await nextEvent(socket, "close");
       } finally {
         sockets.delete(socket.destroy());
-        await Bun.sleep(RECONNECT_MS);
+        await lasts(RECONNECT_MS);
       }
     });
   }));
@@ -133,7 +134,7 @@ export const leaveLoginUnfinished: Caller = (target, stop) => {
   return withConnections(target, stop, 400, async (socket) => {
     await handshake(socket);
     socket.resume().write(first);
-    await Bun.sleep(5 * RECONNECT_MS);
+    await lasts(5 * RECONNECT_MS);
   });
 };
 
@@ -181,7 +182,7 @@ export const registerLargeSchemas: Caller = (target, signal) =>
     const headers = { authorization: authorizationOf(target.writer), "content-type": "application/json" };
     const url = `https://${host}:${port}/subjects/:.c${round}:${FLOOD_TOPIC}-value/versions`;
     await (await fetch(url, { method: "POST", headers, body: JSON.stringify({ schema }), signal, tls: { ca: target.ca } })).text();
-    await Bun.sleep(50);
+    await lasts(50);
   });
 
 export const LOGGED_IN_CALLERS = { floodSmall, floodLarge, sendHugeMetadata, leaveMetadataUnread, nameManyTopics, leaveFetchesUnread };

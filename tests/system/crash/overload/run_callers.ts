@@ -6,6 +6,7 @@ import { HTTP_CALLERS } from "./http_callers.ts";
 import { floods, LOGGED_IN_CALLERS, OTHER_CALLERS, start } from "./kafka_callers.ts";
 import { ORDINARY_USE } from "./ordinary_use.ts";
 import { type Caller, failures } from "./target.ts";
+import { lasts } from "../../../support/wait.ts";
 
 export const CALLERS: Readonly<Record<string, Caller>> = { ...LOGGED_IN_CALLERS, ...OTHER_CALLERS, ...HTTP_CALLERS, ...ORDINARY_USE };
 export const isFlood = (name: string): boolean => name.startsWith("flood");
@@ -19,7 +20,7 @@ if (import.meta.main) {
   names.filter(isEarly).forEach(run);
   if (start.missing > 0) await start.promise;
   names.filter((name) => !isEarly(name)).forEach(run);
-  await Promise.all([Bun.sleep(Number(seconds) * 1000), Bun.stdin.text()]);
+  await Promise.all([lasts(Number(seconds) * 1000), Bun.stdin.text()]);
   stop.abort();
   console.log(JSON.stringify({ ...floods, failures: Object.fromEntries(failures) }));
   process.exit(0);

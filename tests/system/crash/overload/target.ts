@@ -1,5 +1,6 @@
 /** The cluster that the callers of the load test use. It is secured as with `--secure`: SASL_SSL with SCRAM, and HTTPS. */
 import type { Address } from "../../../../lib/io/mod.ts";
+import { lasts } from "../../../support/wait.ts";
 
 export interface Login {
   readonly username: string;
@@ -33,7 +34,7 @@ export async function repeat(stop: AbortSignal, step: (round: number) => Promise
   for (let round = 0; !stop.aborted; round++) {
     await step(round).catch((error) => {
       failures.set(String(error), (failures.get(String(error)) ?? 0) + 1);
-      return Bun.sleep(RETRY_MS);
+      return lasts(RETRY_MS);
     });
   }
 }

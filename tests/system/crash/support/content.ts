@@ -17,6 +17,7 @@ import {
   ZERO_UUID,
 } from "../../../../lib/protocol/mod.ts";
 import { KafkaClient } from "../../../support/node/kafka_client.ts";
+import { eventually } from "../../../support/wait.ts";
 
 /** Each batch as base offset and checksum, from the first offset on, or the error returned instead. */
 export type PartitionContent = { readonly from: number; readonly to: number; readonly batches: readonly string[] } | {
@@ -92,17 +93,15 @@ function noise(seed: number, length: number): Uint8Array {
 export async function commit(client: KafkaClient, offset: number): Promise<void> {
   // The first request of this kind creates the offsets topic.
   await client.ask(FindCoordinator, 4, { keyType: 0, coordinatorKeys: ["readers"] });
-  for (let asked = 0;; asked++) {
+  await eventually("the commit", async () => {
     const { topics } = await client.ask(OffsetCommit, 8, {
       groupId: "readers",
       memberId: "",
       topics: [{ name: "orders", topicId: ZERO_UUID, partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata: "" }] }],
     });
     const { errorCode } = topics[0]!.partitions[0]!;
-    if (errorCode === 0) return;
-    if (asked === 100) throw new Error(`Cannot commit: ${errorName(errorCode)}`);
-    await Bun.sleep(20);
-  }
+    if (errorCode !== 0) throw new Error(errorName(errorCode));
+  });
 }
 
 export async function read(client: KafkaClient): Promise<Content> {
@@ -155,17 +154,13 @@ async function readPartition(client: KafkaClient, topic: string, index: number):
   return { from, to, batches };
 }
 
-async function committed(client: KafkaClient): Promise<Int64 | string> {
-  for (let asked = 0;; asked++) {
+function committed(client: KafkaClient): Promise<Int64 | string> {
+  return eventually("the coordinator", async () => {
     const { groups } = await client.ask(OffsetFetch, 8, { groups: [{ groupId: "readers", topics: null }] });
     const { errorCode, topics } = groups[0]!;
-    const name = errorCode === 0 ? null : errorName(errorCode);
-    if (name === "COORDINATOR_LOAD_IN_PROGRESS" && asked < 100) {
-      await Bun.sleep(10);
-      continue;
-    }
-    return name ?? topics[0]?.partitions[0]?.committedOffset ?? -1;
-  }
+    if (errorCode === 0) return topics[0]?.partitions[0]?.committedOffset ?? -1;
+    return errorName(errorCode) !== "COORDINATOR_LOAD_IN_PROGRESS" && errorName(errorCode);
+  });
 }
 
 /** Returns what `now` lacks compared with `before`. An error that is reported does not count as a loss. */

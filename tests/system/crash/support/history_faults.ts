@@ -6,6 +6,7 @@ import { isRefused, type Running, start } from "./executable.ts";
 import type { Recorder } from "./history_recorder.ts";
 import type { Proxy } from "./proxy.ts";
 import type { Shim, ShimFault } from "../../../support/real_cluster/shim.ts";
+import { eventually, lasts } from "../../../support/wait.ts";
 
 /** The executable behind a proxy, with all its restarts. */
 export class Broker {
@@ -217,17 +218,11 @@ async function network(proxy: Proxy, draws: Draws, begin: () => void): Promise<v
   proxy.heal();
 }
 
-/** A fixed duration is part of the fault itself. The test draws no conclusions from the elapsed time. */
-const lasts = (ms: number): Promise<void> => Bun.sleep(ms);
-
 async function readyAgain(broker: Broker): Promise<void> {
-  let said = "";
-  for (let asked = 0; asked < 500; asked++) {
-    said = await broker.readiness();
-    if (said.startsWith("200")) return;
-    await Bun.sleep(10);
-  }
-  throw new Error(`/readyz does not recover: ${said}`);
+  await eventually("/readyz to recover", async () => {
+    const said = await broker.readiness();
+    if (!said.startsWith("200")) throw new Error(said);
+  });
 }
 
 export async function within<T>(promise: Promise<T>, budgetMs: number, what: string): Promise<T> {

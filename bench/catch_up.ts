@@ -5,7 +5,8 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { allInSync, createTopic, eventually, partitionsOf } from "../tests/support/real_cluster/metadata.ts";
+import { eventually } from "../tests/support/wait.ts";
+import { allInSync, createTopic, partitionsOf } from "../tests/support/real_cluster/metadata.ts";
 import { BarnabasCluster, NODES } from "../tests/support/real_cluster/nodes.ts";
 import { loadGenerator, type Produced } from "./support/librdkafka.ts";
 

@@ -35,7 +35,7 @@ interface ControllerState extends Pick<Controller, "leaderlessMs"> {
 }
 
 export class Readiness {
-  /** Current phase of the node. `node.ts` updates it at startup and shutdown. */
+  /** Current phase of the node. `lib/node` updates it at startup and shutdown. */
   phase: Phase = "starting";
   readonly #storage: Pick<Storage, "health">;
   readonly #controller: ControllerState;

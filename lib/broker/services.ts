@@ -1,4 +1,4 @@
-/** The dependencies of handlers. `node.ts` creates them once. */
+/** The dependencies of handlers. `node/start.ts` creates them once. */
 import type { Controller } from "../controller/types.ts";
 import type { MarkerWriter, TransactionCoordinator } from "../coordinator/mod.ts";
 import type { GroupCoordinator } from "../coordinator/types.ts";

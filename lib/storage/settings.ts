@@ -1,4 +1,4 @@
-/** Settings of a node's storage, with their defaults. `node.ts` derives them from the broker's configuration. */
+/** Settings of a node's storage, with their defaults. `node/settings.ts` derives them from the broker's configuration. */
 import type { Uuid } from "../protocol/ids.ts";
 import type { LogSettings } from "./types.ts";
 

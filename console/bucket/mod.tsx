@@ -73,7 +73,7 @@ export function Bucket() {
 }
 
 function Notices({ health, lackingTopics, verification }: Status) {
-  const { problem, readProblem = null, damagedObjectCount, lackingTopicCount = 0 } = health;
+  const { problem, readProblem = null, damagedObjectCount, lackingTopicCount } = health;
   const lostTopicCount = health.lostTopicCount - lackingTopicCount;
   return (
     <>
@@ -116,7 +116,7 @@ function Verification({ state, failure, startedAtMs, checkedBytes, totalBytes, d
 }
 
 function Figures({ health, undoMs, contents }: Status) {
-  const hasLoss = health.lostTopicCount > (health.lackingTopicCount ?? 0);
+  const hasLoss = health.lostTopicCount > health.lackingTopicCount;
   return (
     <Stats>
       <AgeStat health={health} />

@@ -1,6 +1,6 @@
 /** Decides at the start of a node whether its cluster may use the bucket, and begins a restore. */
 import { ZERO_UUID } from "../protocol/mod.ts";
-import { hasTieredPartitions, refusalBelowLevel, VERSION_LEVELS } from "../state/mod.ts";
+import { hasTieredPartitions } from "../state/mod.ts";
 import { type Context, log } from "./context.ts";
 import { BucketUnusable, problemOf } from "./errors.ts";
 import { fenceReasonOf } from "./lineage/standing.ts";
@@ -71,8 +71,6 @@ async function checkNewBucket(context: Context): Promise<void> {
   }
   const isEmpty = numbers.length === 0 && !await store.hasPack("");
   if (isEmpty) throw new BucketUnusable(`Cannot restore "${url}": it has no copy of a cluster. Check the name and the prefix`);
-  const tooOld = refusalBelowLevel(image, VERSION_LEVELS.bucket, `restore "${url}"`);
-  if (tooOld !== null) throw new BucketUnusable(tooOld.message);
   const isReadOnly = settings.bucketRestoreCopy;
   if (!isReadOnly && image.topics.size === 0) await store.probe();
   const next = { ...newBucket(context), isReadOnly, isRestoring: true };

@@ -1,6 +1,6 @@
 /** The operations that operators start. They run on the controller. */
 import { ALLOW_LOSS_CONFIG } from "../protocol/mod.ts";
-import { isProtectedTopic, refusalBelowLevel, refused, VERSION_LEVELS } from "../state/mod.ts";
+import { isProtectedTopic, refused } from "../state/mod.ts";
 import { contentsOf } from "./catalog/contents.ts";
 import { hasRecords, type TopicMetadata } from "./catalog/types.ts";
 import { type Context, isController, STEP_MS, undoMs } from "./context.ts";
@@ -106,8 +106,6 @@ export class OperatorRequests {
   /** @throws {Refused} */
   async confirm(name: string | null): Promise<void> {
     const { io, controller } = this.#context.services;
-    const tooOld = refusalBelowLevel(controller.image, VERSION_LEVELS.bucket, "confirm");
-    if (tooOld !== null) throw new Refused(tooOld);
     const isChosen = (topic: { readonly name: string }) => name === null || topic.name === name;
     const restored = [...controller.image.topics.values()].filter((topic) =>
       isChosen(topic) && topic.restore?.isUnconfirmed && !topic.restore.source

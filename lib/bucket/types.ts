@@ -39,8 +39,8 @@ export interface BucketHealth {
   readonly unconfirmedTopicCount: number;
   /** Number of topics that have lost records without a deletion. Nothing expires in the bucket until `confirm`. */
   readonly lostTopicCount: number;
-  /** The part of `lostTopicCount` that is in `BucketStatus.lackingTopics`. Older versions leave it out. */
-  readonly lackingTopicCount?: number;
+  /** The part of `lostTopicCount` that is in `BucketStatus.lackingTopics`. */
+  readonly lackingTopicCount: number;
 }
 
 /** What a restore would find. */
@@ -99,8 +99,8 @@ export interface BucketStatus {
   readonly contents: BucketContents | null;
   /** The topics that are being restored, or that wait for `confirm`. */
   readonly restores: readonly TopicRestoreStatus[];
-  /** The tiered topics with records that neither the disks nor the bucket have. `confirm` gives them up. Older versions leave it out. */
-  readonly lackingTopics?: readonly string[];
+  /** The tiered topics with records that neither the disks nor the bucket have. `confirm` gives them up. */
+  readonly lackingTopics: readonly string[];
   /** The running or latest verification on the current controller. */
   readonly verification: Verification | null;
 }

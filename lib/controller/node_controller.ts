@@ -26,8 +26,6 @@ import {
   type NodeToJoin,
   type PartitionImage,
   type PartitionToElect,
-  type Refusal,
-  refusalBelowLevel,
   stateChecksum,
   stateHash,
   type TopicImage,
@@ -305,10 +303,7 @@ export class NodeController implements Controller, RaftHost {
     return await this.#commands.run({ kind: "changeConfigs", changes }, deadline, validateOnly);
   }
   async changeAccess(changes: readonly AccessRecord[], deadline: Deadline): Promise<Result<null>> {
-    // A node of an older version would store a subnet, and never apply it.
-    const addsSubnet = changes.some((change) => change.type === "aclChanged" && change.isPresent && change.acl.host.includes("/"));
-    const refusal = addsSubnet ? refusalBelowLevel(this.image, VERSION_LEVELS.elastic, "create an ACL for a subnet") : null;
-    return refusal ?? (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
+    return (await this.#commands.run({ kind: "changeAccess", changes }, deadline))[0];
   }
   async createNodeList(list: NodeListToCreate, deadline: Deadline): Promise<Result<null>> {
     return (await this.#commands.run({ kind: "createNodeList", list }, deadline))[0];
@@ -320,7 +315,7 @@ export class NodeController implements Controller, RaftHost {
     return (await this.#commands.run({ kind: "updateNode", node }, deadline))[0];
   }
   async removeNode(id: NodeId, deadline: Deadline, onlyIfLeaving = false): Promise<Result<null>> {
-    return this.#refusalOfNew(`remove node ${id}`) ?? (await this.#commands.run({ kind: "removeNode", id, onlyIfLeaving }, deadline))[0];
+    return (await this.#commands.run({ kind: "removeNode", id, onlyIfLeaving }, deadline))[0];
   }
   async registerBroker(broker: BrokerRegistration, deadline: Deadline, onCommitted?: (brokerEpoch: number) => void): Promise<number> {
     return await this.#commands.run({ kind: "registerBroker", broker }, deadline, false, true, onCommitted);
@@ -338,9 +333,7 @@ export class NodeController implements Controller, RaftHost {
     return await this.#commands.run({ kind: "changeInSync", leader: this.#settings.nodeId, changes }, deadline);
   }
   async electLeaders(partitions: readonly PartitionKey[] | null, isUnclean: boolean, deadline: Deadline): Promise<readonly Election[]> {
-    // Nodes of an older version cannot be asked to hand over.
-    const asksLeaders = !isUnclean && this.#remote !== null && versionLevel(this.#state) >= VERSION_LEVELS.elastic;
-    if (!asksLeaders) return await this.#commands.run({ kind: "electLeaders", partitions, isUnclean }, deadline);
+    if (isUnclean || this.#remote === null) return await this.#commands.run({ kind: "electLeaders", partitions, isUnclean }, deadline);
     const options = { commands: this.#commands, requests: this.#remote.elections, image: () => this.#state };
     return await electPreferredLeaders(options, partitions, deadline);
   }
@@ -348,21 +341,16 @@ export class NodeController implements Controller, RaftHost {
     return this.#leaderTasks.logElections.compare(partitions, true, deadline);
   }
   async reassignPartitions(reassignments: readonly Reassignment[], deadline: Deadline): Promise<readonly Result<PartitionImage>[]> {
-    const tooOld = this.#refusalOfNew("move partitions");
-    if (tooOld !== null) return reassignments.map(() => tooOld);
     return await this.#commands.run({ kind: "reassignPartitions", reassignments }, deadline);
   }
   async changeVoter(id: NodeId, isVoter: boolean, deadline: Deadline): Promise<Result<null>> {
-    const tooOld = this.#refusalOfNew(`${isVoter ? "add" : "remove"} voter ${id}`);
-    return tooOld ?? (await this.#commands.run({ kind: "changeVoter", id, isVoter }, deadline))[0];
+    return (await this.#commands.run({ kind: "changeVoter", id, isVoter }, deadline))[0];
   }
   async setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Result<null>> {
-    const tooOld = this.#refusalOfNew(`${isLeaving ? "remove" : "cancel the removal of"} node ${ids.join(" and node ")}`);
-    return tooOld ?? (await this.#commands.run({ kind: "setLeaving", ids, isLeaving }, deadline))[0];
+    return (await this.#commands.run({ kind: "setLeaving", ids, isLeaving }, deadline))[0];
   }
   async pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Result<null>> {
-    const tooOld = this.#refusalOfNew(`${isPinned ? "pin" : "unpin"} "${topic}"`);
-    return tooOld ?? (await this.#commands.run({ kind: "pinTopic", topic, isPinned }, deadline))[0];
+    return (await this.#commands.run({ kind: "pinTopic", topic, isPinned }, deadline))[0];
   }
   async changeBucket(command: BucketCommand, deadline: Deadline): Promise<void> {
     await this.#commands.run(command, deadline);
@@ -497,11 +485,6 @@ export class NodeController implements Controller, RaftHost {
   #changed(): void {
     this.#start?.advance();
     this.#commands.changed();
-  }
-
-  /** Refuses a command of version level 2 before it is sent, because a controller of an older version does not know it. */
-  #refusalOfNew(action: string): Refusal | null {
-    return refusalBelowLevel(this.#state, VERSION_LEVELS.elastic, action);
   }
 
   /** Executes a command on the leader. An unclean election needs the ends of the logs, and a change of the voters needs a Raft entry of its own kind. */

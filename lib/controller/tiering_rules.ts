@@ -7,14 +7,7 @@ import {
   tieringDefaultProblems,
   topicValue,
 } from "../config/mod.ts";
-import {
-  type ConfigResourceType,
-  isProtectedTopic,
-  type MetadataImage,
-  refusalBelowLevel,
-  type TopicImage,
-  VERSION_LEVELS,
-} from "../state/mod.ts";
+import { type ConfigResourceType, isProtectedTopic, type MetadataImage, type TopicImage } from "../state/mod.ts";
 
 type Overrides = ReadonlyMap<string, string>;
 
@@ -54,7 +47,7 @@ function obstacle({ bucketUrl }: BrokerSettings, image: MetadataImage, name: str
   if (image.bucket?.isReadOnly && image.bucket.url === bucketUrl) {
     return `Cannot ${action}: this cluster was made with --restore-copy, and never writes to its bucket. Leave the setting out`;
   }
-  return refusalBelowLevel(image, VERSION_LEVELS.tiering, action)?.message ?? null;
+  return null;
 }
 
 /** Also true before the first upload, so that no answer depends on the time of a round. */

@@ -140,7 +140,7 @@ export interface Controller {
   setLeaving(ids: readonly NodeId[], isLeaving: boolean, deadline: Deadline): Promise<Result<null>>;
   /** Excludes a topic from automatic balancing, or includes it again. */
   pinTopic(topic: string, isPinned: boolean, deadline: Deadline): Promise<Result<null>>;
-  /** Needs the version level of the bucket. A command that no longer applies changes nothing, so read `image` afterward. */
+  /** A command that no longer applies changes nothing, so read `image` afterward. */
   changeBucket(command: BucketCommand, deadline: Deadline): Promise<void>;
   /** Changes the level of a feature (KIP-584). */
   setFeature(feature: string, level: number, deadline: Deadline): Promise<void>;

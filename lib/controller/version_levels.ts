@@ -99,7 +99,7 @@ export class VersionLevels {
     const { nodeId, release, levelMax, levelDelayMs } = this.#settings;
     const others = this.#others().map(({ id, introduction }): NodeVersion => ({
       id,
-      version: introduction?.release || null,
+      version: introduction?.release ?? null,
       levelMax: introduction !== null && this.#network!.isConnectedTo(id) ? levelOfPeerVersion(introduction.maxVersion) : null,
       levelDelayMs: introduction?.levelDelayMs ?? 0,
     }));

@@ -4,7 +4,7 @@ import type { BucketLimits, NodeBucket } from "../bucket/mod.ts";
 import type { BrokerSettings } from "../config/mod.ts";
 import type { NodeController } from "../controller/mod.ts";
 import { DeadlineExceeded, type Io, IoFailed } from "../io/mod.ts";
-import { hasTieredPartitions, isProtectedTopic, type MetadataImage, type TopicImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
+import { hasTieredPartitions, isProtectedTopic, type MetadataImage, type TopicImage } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { SettingsRefused, type StartAttempt } from "./start_attempt.ts";
 
@@ -44,7 +44,7 @@ export async function openBucket({ io, settings, tuning }: Start): Promise<Opene
 
 export function mayBeginTiering({ bucketUrl }: BrokerSettings, image: MetadataImage, { name }: TopicImage): boolean {
   const writesToBucket = bucketUrl !== "" && image.bucket?.isReadOnly === false;
-  return writesToBucket && versionLevel(image) >= VERSION_LEVELS.tiering && !isProtectedTopic(name);
+  return writesToBucket && !isProtectedTopic(name);
 }
 
 /** Call this before the node listens for clients. @throws {SettingsRefused} */

@@ -16,6 +16,7 @@ import {
   versionLevel,
 } from "../state/mod.ts";
 import { DataDirectoryRefused, type DirectoryRepair, type NodeStorage, openStorage, type RaftStore, readIdentity } from "../storage/mod.ts";
+import { refuseOldLog } from "./old_level.ts";
 
 /** The expected result of a rescue for one partition. */
 export interface RescuedPartition {
@@ -106,7 +107,7 @@ async function withStorage<T>(
   if (identity === null) throw refused("it has no data. Pass the data directory of the surviving node");
   if (identity.voters === undefined) throw refused("it does not belong to a cluster. A single node needs no rescue");
   const id = nodeId(identity.nodeId);
-  const storage = await openStorage(io, { nodeId: id, repair }, directory, false);
+  const storage = await openStorage(io, { nodeId: id, repair, checkRaft: (stored) => refuseOldLog(directory, stored) }, directory, false);
   try {
     const state = latestState(storage.raft.recovered);
     if (state.clusterId === ZERO_UUID || !state.brokers.has(id) && !state.nodes.has(id)) {

@@ -4,7 +4,7 @@
  */
 import { type ClusterAddresses, formatAddress, isLoopback } from "../config/mod.ts";
 import { type NodeController, NotController, randomUuid } from "../controller/mod.ts";
-import { type Deadline, DeadlineExceeded, EXIT_DATA, type Io, Overloaded, stopIfBroken, type Timer } from "../io/mod.ts";
+import { type Deadline, DeadlineExceeded, EXIT_DATA, type Io, Overloaded, type Timer } from "../io/mod.ts";
 import {
   type ClusterList,
   type Introduction,
@@ -18,7 +18,7 @@ import {
   requestJoin,
 } from "../peers/mod.ts";
 import { type NodeId, nodeId, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
-import { type MetadataImage, type NodeImage, type Result, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
+import { type MetadataImage, type NodeImage, type Result, versionLevel } from "../state/mod.ts";
 import { writeNodeListFile } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { JOIN_MS, joinRequest, listIn } from "./join.ts";
@@ -27,7 +27,6 @@ import { SettingsRefused } from "./start_attempt.ts";
 /** Time without a controller after which a starting node asks the addresses in its settings, and between two such rounds. */
 const LOOKUP_MS = 3_000;
 const STEP_MS = 10_000;
-const RETRY_MS = 1_000;
 /** A node that has answered the controller within this time counts as running. */
 const RUNNING_MS = 1_000;
 /** Time for which a removed node keeps running, so that clients can learn of its removal from it. */
@@ -75,7 +74,6 @@ export class Roster {
   /** The nodes in the file, as JSON. */
   #stored: string;
   #storing: Promise<void> | null = null;
-  #isRegistering = false;
   #timer: Timer | null = null;
   #exit: Timer | null = null;
   #isRemoved = false;
@@ -156,7 +154,6 @@ export class Roster {
 
   #applied(image: MetadataImage, mayHaveChanged: boolean): void {
     if (mayHaveChanged) this.#listed = null;
-    if (this.#phase === "running") this.#updateEntryIfNeeded();
     if (image.originId === ZERO_UUID || image.index < (this.nodes.list?.index ?? 0)) return;
     const isNew = this.#listed === null;
     this.#listed ??= Array.from(image.nodes.values(), listed).sort((a, b) => a.id - b.id);
@@ -188,10 +185,9 @@ export class Roster {
     return { id, address, isBroker, mayVote, directoryId, hasMoved: this.nodes.announcement.hasMoved };
   }
 
-  /** Returns why the cluster refuses the entry, or null. Does nothing below the version level that has a list. */
+  /** Returns why the cluster refuses the entry, or null. */
   async #updateEntry(deadline: Deadline): Promise<string | null> {
     const controller = this.#controller!;
-    if (versionLevel(controller.image) < VERSION_LEVELS.elastic) return null;
     const refusalIn = (row: Result<null>) => row.ok ? null : row.message;
     if (controller.image.originId === ZERO_UUID) {
       const refusal = refusalIn(
@@ -213,25 +209,6 @@ export class Roster {
     return [own, ...others.map((node) => ({ ...own, ...node, directoryId: ZERO_UUID }))];
   }
 
-  /** Stores the entry of a founder after the version level has risen. */
-  #updateEntryIfNeeded(): void {
-    const { io, self } = this.#options;
-    const { image } = this.#controller!;
-    const isMissing = image.originId === ZERO_UUID || image.nodes.get(self.nodeId)?.directoryId === ZERO_UUID;
-    if (this.#isRegistering || !isMissing || versionLevel(image) < VERSION_LEVELS.elastic) return;
-    this.#isRegistering = true;
-    const update = async (): Promise<void> => {
-      const cause = await this.#updateEntry(io.deadlines.in("register the node", STEP_MS)).catch((error: unknown) => {
-        stopIfBroken(io, error);
-        return String(error);
-      });
-      if (this.#phase === "closed" || cause === null) return void (this.#isRegistering = false);
-      log("warn", "Cannot store this node in the list of nodes. Trying again", { cause });
-      this.#timer = io.timers.after(RETRY_MS, () => void update());
-    };
-    void update();
-  }
-
   // ── first contacts ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Asks the addresses in the settings for their lists, in case all nodes have moved since this one last ran. */
@@ -247,7 +224,7 @@ export class Roster {
         isLookup: true,
         versionLevelMax: 0,
       };
-      // The founders of a cluster without a list have all addresses, and may run a version without this request.
+      // The founders of a cluster without a list have all addresses.
       for (const contact of originId === ZERO_UUID && self.cluster.isFounder ? [] : self.cluster.contacts) {
         const response = await requestJoin(io, security, contact, request, io.deadlines.in("look up nodes", LOOKUP_MS));
         if (this.#phase !== "catching up") return;
@@ -271,13 +248,7 @@ export class Roster {
   async answer(request: JoinRequest, remoteHost: string): Promise<JoinResponse | JoinProblem> {
     const { io, self } = this.#options;
     const controller = this.#controller;
-    if (controller === null || this.nodes.list === null) {
-      const isOld = controller !== null && this.#phase === "running";
-      const problem = isOld
-        ? 'the version level of the cluster is too low. Upgrade all nodes, then run "barnabas cluster upgrade"'
-        : "it is starting";
-      return { problem, isFinal: false };
-    }
+    if (controller === null || this.nodes.list === null) return { problem: "it is starting", isFinal: false };
     if (!request.isLookup && request.nodeId === self.nodeId) {
       return { problem: `it is node ${self.nodeId} itself. Start this node with another id, or without one`, isFinal: true };
     }

@@ -116,6 +116,7 @@ import {
   type StorageSettings,
   TopicNameLog,
 } from "../storage/mod.ts";
+import { refuseOldLevel, refuseOldLog } from "./old_level.ts";
 import { logOf, type LogRing } from "../telemetry/mod.ts";
 
 export interface NodeOptions {
@@ -386,7 +387,8 @@ async function openDataDirectory(context: StartContext, { repair, forkIndex }: R
   };
   const topicNames = new TopicNameLog(options.log);
   attempt.onFailure(() => topicNames.release());
-  const open = (repair: DirectoryRepair | null) => openStorage(io, { ...options, log: topicNames.log, repair }, directory, false);
+  const open = (repair: DirectoryRepair | null) =>
+    openStorage(io, { ...options, log: topicNames.log, repair, checkRaft: (stored) => refuseOldLog(directory, stored) }, directory, false);
   const network = async (removed: () => void) => {
     const identity = await readIdentity(io, directory, io.deadlines.in("start", START_MS));
     const cluster = { nodes: nodeListOf(self!), removed };
@@ -456,6 +458,7 @@ async function startController(context: StartContext, storage: NodeStorage, link
   attempt.renewDeadline(); // Recovery and the wait for other nodes may take any time.
   if (links === null) attempt.isUnused = () => controller.image.topics.size === 0;
   refuseOtherCluster(controller, clusterId, directory);
+  refuseOldLevel(directory, controller.image);
   followBrokerConfigs(controller, nodeId, config);
   if (links === null) refuseWithoutPeers(directory, controller.image.nodes.size);
   else followClusterSize(controller, self!.founders, config);

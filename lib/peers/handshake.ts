@@ -10,7 +10,7 @@ export const RAFT_PURPOSE = "raft";
 
 /** The executable of a node, and its part in an upgrade (decision 59). */
 export interface Release {
-  /** Version of the executable. Empty if it is too old to report one. */
+  /** Version of the executable. */
   readonly release: string;
   /** The node's `version.level.delay.ms`. */
   readonly levelDelayMs: number;
@@ -31,7 +31,7 @@ export interface Introduction extends Announcement, Partial<Release> {
   readonly minVersion: number;
   readonly maxVersion: number;
   readonly roundTripMaxMs: number;
-  /** The Kafka APIs that the node serves. Empty if it is too old to report them. */
+  /** The Kafka APIs that the node serves. */
   readonly apis: readonly { readonly key: number; readonly maxVersion: number }[];
 }
 

@@ -80,7 +80,7 @@ const release = {
 /** The sender's `peer.round.trip.max.ms`. */
 const roundTripMaxMs = tagged(2, 0, int32, BASE_ROUND_TRIP_MAX_MS);
 
-/** The wall clock of the responding node. 0 from older versions. */
+/** The wall clock of the responding node. 0 from an executable with only version level 5. */
 const wallMs = tagged(23, 0, int64, 0);
 
 /**
@@ -190,7 +190,7 @@ export const Ping = api(
     versions,
     flexible: 0,
     fields: {
-      /** Whether the receiver responds only after its disk has completed a sync. Older versions respond at once. */
+      /** Whether the receiver responds only after its disk has completed a sync. */
       probesDisk: tagged(0, 1, bool, false),
       /** Makes the request large. The receiver ignores it. */
       padding: tagged(1, 1, string, ""),
@@ -201,7 +201,7 @@ export const Ping = api(
     apiKey: PING_KEY,
     versions,
     flexible: 0,
-    /** The `DelayReport` and the time of the responding node. Older versions neither send nor read them. */
+    /** The `DelayReport` and the time of the responding node. */
     fields: { syncMs: tagged(0, 1, int32, 0), pauseMs: tagged(1, 1, int32, 0), wallMs },
   }),
 );

@@ -4,7 +4,7 @@
  */
 import type { NodeId } from "../protocol/ids.ts";
 
-/** The limit for which Raft's default timeouts are made. Nodes of older versions announce no limit, and always use these timeouts. */
+/** The limit for which Raft's default timeouts are made. */
 export const BASE_ROUND_TRIP_MAX_MS = 100;
 
 /** Number of samples of which the shortest counts. A single late response usually shows a busy process, not a slow network. */

@@ -5,7 +5,7 @@ import type { TopicConfig } from "../config/mod.ts";
 import { invariant } from "../base/mod.ts";
 import type { Io, Timer } from "../io/mod.ts";
 import { type NodeId, type TopicIdPartition, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
-import { type MetadataDelta, type MetadataImage, type PartitionImage, type TopicImage, versionLevel } from "../state/mod.ts";
+import { type MetadataDelta, type MetadataImage, type PartitionImage, type TopicImage } from "../state/mod.ts";
 import type { PartitionLog, Storage } from "../storage/types.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { precedesElection } from "./follower/copy_plan.ts";
@@ -63,7 +63,8 @@ export class ReplicaSet implements Partitions {
   /** Broker epoch of this node's previous process, until this one has registered. Otherwise undefined. */
   #previousEpoch: number | undefined;
   /** The parts of the metadata that decide whether topics may be tiered, when the topics were last configured. */
-  #tieringInputs: readonly unknown[] = [];
+  /** Decides whether a topic may begin tiering. Undefined without a bucket. */
+  #isBucketReadOnly: boolean | undefined;
 
   constructor(dependencies: ReplicaSetDependencies) {
     this.#dependencies = dependencies;
@@ -115,7 +116,7 @@ export class ReplicaSet implements Partitions {
     const { io, storage, replicator, nodeId } = this.#dependencies;
     this.#previousEpoch = image.brokers.get(nodeId)?.brokerEpoch;
     this.#checkBrokers(image);
-    this.#tieringInputs = tieringInputs(image);
+    this.#isBucketReadOnly = image.bucket?.isReadOnly;
     for (const topic of image.topics.values()) {
       if (replicator === undefined && this.#count >= OPENED_PER_TURN) this.#postpone(topic);
       else this.#sync(topic, true);
@@ -152,9 +153,9 @@ export class ReplicaSet implements Partitions {
       }
     }
     if (delta.brokersChanged) this.#dependencies.replicator?.brokersChanged(this.all());
-    const before = this.#tieringInputs;
-    this.#tieringInputs = tieringInputs(image);
-    if (delta.configsChanged.some(({ type }) => type === "broker") || this.#tieringInputs.some((input, at) => input !== before[at])) {
+    const wasReadOnly = this.#isBucketReadOnly;
+    this.#isBucketReadOnly = image.bucket?.isReadOnly;
+    if (delta.configsChanged.some(({ type }) => type === "broker") || this.#isBucketReadOnly !== wasReadOnly) {
       for (const topic of image.topics.values()) this.#configure(topic);
     }
   }
@@ -333,8 +334,6 @@ export class ReplicaSet implements Partitions {
     this.#deletions.add(deletion);
   }
 }
-
-const tieringInputs = (image: MetadataImage): readonly unknown[] => [image.bucket?.isReadOnly, versionLevel(image)];
 
 function describe(log: PartitionLog): Record<string, unknown> {
   return {

@@ -98,7 +98,7 @@ export class NodeStorage implements Storage {
       sparesMax: settings.walSparesMax,
       durableWrites: settings.durableWriteBytesMax > 0,
     });
-    this.raft = new StoredRaft(io, `${directory}/raft`);
+    this.raft = new StoredRaft(io, `${directory}/raft`, settings.checkRaft);
     this.witness = new Witness(io, directory, (error) => this.#backgroundFailed("witness", error));
     this.setAside = new SetAsideFolder({
       io,

@@ -1,6 +1,6 @@
 /** Settings of a node's storage, with their defaults. `node/settings.ts` derives them from the broker's configuration. */
 import type { Uuid } from "../protocol/ids.ts";
-import type { LogSettings } from "./types.ts";
+import type { LogSettings, RaftStore } from "./types.ts";
 
 /** Writes a structured log line. */
 export type StorageLog = (level: "info" | "warn" | "error", event: string, properties: Readonly<Record<string, unknown>>) => void;
@@ -23,6 +23,8 @@ export interface StorageSettings {
   readonly voters: readonly number[] | null;
   /** The repair to begin before the recovery. Null for a normal start. */
   readonly repair: DirectoryRepair | null;
+  /** Can refuse the directory by throwing. Recovery calls it with Raft's log, before it changes a file. */
+  readonly checkRaft: (stored: RaftStore["recovered"]) => void;
 
   /** Size of a preallocated WAL file. A larger group commit makes its file larger. */
   readonly walFileBytes: number;
@@ -130,6 +132,7 @@ export const DEFAULT_STORAGE_SETTINGS: Omit<StorageSettings, "nodeId"> = {
   clusterId: null,
   voters: null,
   repair: null,
+  checkRaft: () => {},
   walFileBytes: 64 * MIB,
   walPreallocate: true,
   walSparesMax: 4,

@@ -45,7 +45,7 @@ test("the suite access allows and denies logins and records, violates no invaria
 
 test("in runs of the suite upgrade, the version level rises and consumers read from followers", async () => {
   const upgrade = await SUITES.upgrade!();
-  const missing = new Set(["sim.version_level_rose_from_1", "sim.version_level_rose_from_2", "fetch.follower_read"]);
+  const missing = new Set(["sim.version_level_rose_from_5", "sim.version_level_rose_from_6", "fetch.follower_read"]);
   for (let seed = 1; seed <= 100 && missing.size > 0; seed++) {
     const plan = upgrade.plan(seed);
     if (isBalanced(plan.knobs) || plan.workloads[0]!.kind !== "log") continue;

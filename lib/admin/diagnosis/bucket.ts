@@ -4,7 +4,7 @@ import { type Finding, fix, nodesText } from "./finding.ts";
 
 interface Node {
   readonly id: number;
-  readonly bucket?: BucketFacts | null;
+  readonly bucket: BucketFacts | null;
   readonly metadata: Pick<MetadataFacts, "bucketUrl">;
 }
 
@@ -162,7 +162,7 @@ function* unknownObjects({ url, strayObjectCount = 0 }: BucketFacts): Iterable<F
   };
 }
 
-function* confirmations({ url, lostTopicCount, lackingTopicCount = 0, unconfirmedTopicCount }: BucketFacts): Iterable<Finding> {
+function* confirmations({ url, lostTopicCount, lackingTopicCount, unconfirmedTopicCount }: BucketFacts): Iterable<Finding> {
   if (lackingTopicCount > 0) {
     yield {
       id: "tiered-records-missing",

@@ -71,8 +71,8 @@ export interface BrokerFacts {
   /** Number of Raft leaders that were elected in the last `ELECTIONS_WINDOW_MS`. */
   readonly recentElections: number;
   readonly snapshotFailure: string | null;
-  /** Whether the node runs with `--faults`. Older versions leave it out. */
-  readonly allowsFaults?: boolean;
+  /** Whether the node runs with `--faults`. */
+  readonly allowsFaults: boolean;
   /** The node's defaults of the topic settings that decide which records it keeps. Missing if the node is no broker. */
   readonly cleanupDefaults?: Readonly<Record<string, string | null>> | undefined;
   /** Null if the disk does not report its size in time. */
@@ -94,10 +94,9 @@ export interface BrokerFacts {
   readonly unloadableGroups: Sample<PartitionProblem>;
   readonly unloadableTransactions: Sample<PartitionProblem>;
   readonly transactions: TransactionFacts;
-  /** Older versions leave it out. */
-  readonly queues?: QueueFacts;
-  /** Null if the node has no `bucket.url`. Older versions leave it out. */
-  readonly bucket?: BucketFacts | null;
+  readonly queues: QueueFacts;
+  /** Null if the node has no `bucket.url`. */
+  readonly bucket: BucketFacts | null;
   /** The listeners without TLS or SASL. The others cannot be probed without credentials. */
   readonly listeners: readonly ListenerFacts[];
   readonly certificates: readonly CertificateFacts[];

@@ -21,8 +21,7 @@ export function queueFacts(services: Services): QueueFacts {
   };
 }
 
-export function* queueFindings({ id, queues }: { readonly id: number; readonly queues?: QueueFacts }): Iterable<Finding> {
-  if (queues === undefined) return;
+export function* queueFindings({ id, queues }: { readonly id: number; readonly queues: QueueFacts }): Iterable<Finding> {
   const { unusableDeadLetterTopics, failingDeadLetters, fullPartitions } = queues;
   for (const { count, examples } of [unusableDeadLetterTopics, failingDeadLetters].filter(({ count }) => count > 0)) {
     const { groupId, cause } = examples[0]!;

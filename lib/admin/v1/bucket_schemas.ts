@@ -29,7 +29,7 @@ export const BucketHealth = z.object({
   strayObjectCount: count("Number of objects without a manifest that may have the only copy of records. They expire", 0).optional(),
   unconfirmedTopicCount: count("Number of restored topics whose retention and compaction wait for a confirmation", 0),
   lostTopicCount: count("Number of topics that have lost records without a deletion. Nothing expires until a confirmation", 0),
-  lackingTopicCount: count("Number of those topics that are tiered, and whose lost records the bucket lacks too", 0).optional(),
+  lackingTopicCount: count("Number of those topics that are tiered, and whose lost records the bucket lacks too", 0),
 }).openapi("BucketHealth");
 
 const StoredTopic = z.object({

@@ -4,7 +4,6 @@
  */
 import { ZERO_UUID } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { VERSION_LEVELS, versionLevel } from "../../state/mod.ts";
 import type { ConnectionInfo, RequestContext } from "../handler.ts";
 import { errorRow, type FetchCandidate, type FetchRow } from "./fetch_read.ts";
 import type { FetchTarget } from "./fetch_session.ts";
@@ -37,11 +36,8 @@ export class RackReads {
   /** Separates the partitions that this node reads from those for which it names a follower. */
   route(all: readonly FetchCandidate[]): { readonly candidates: readonly FetchCandidate[]; readonly redirected: readonly FetchRow[] } {
     if (this.#isNear) return { candidates: allowingFollowers(all), redirected: [] };
-    const { settings, controller } = this.#context.services;
-    // Followers of an older version do not serve consumers.
-    if (settings.replicaSelectorClass === "" || versionLevel(controller.image) < VERSION_LEVELS.elastic) {
-      return { candidates: all, redirected: [] };
-    }
+    const { settings } = this.#context.services;
+    if (settings.replicaSelectorClass === "") return { candidates: all, redirected: [] };
     const redirected: FetchRow[] = [];
     const candidates = all.filter((candidate) => {
       const follower = this.#redirect(candidate);

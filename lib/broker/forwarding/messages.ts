@@ -49,7 +49,7 @@ export const Forward = api(
       budgetMs: int32,
       /** The request in Kafka's protocol, with its length and header. */
       request: records,
-      /** Principal of the caller. Nodes of older versions do not send it. */
+      /** Principal of the caller. */
       principal: tagged(0, 1, string, ANONYMOUS),
       groups: tagged(1, 9, string, NO_GROUPS),
     },

@@ -5,15 +5,12 @@ import { type BufferRef, Closed, type Deadline, type Io, IoFailed } from "../../
 import {
   type AnyApi,
   decodeResponse,
-  DeleteGroups,
   encodeRequest,
   FRAME_PREFIX_BYTES,
   JoinGroup,
   type Message,
   type NodeId,
-  StreamsGroupDescribe,
   SyncGroup,
-  TxnOffsetCommit,
   Writer,
 } from "../../protocol/mod.ts";
 import { type ConnectionInfo, NO_REPLY } from "../call.ts";
@@ -41,11 +38,6 @@ export interface RunningPart {
 const ID_MAX = 0x7fffffff;
 /** API keys of requests that block until other group members act. If one is still waiting when this node stops, it fails. */
 const GROUP_WAITS: ReadonlySet<number> = new Set([JoinGroup.key, SyncGroup.key]);
-/** Newest versions by API key of the nodes that do not report their APIs in the handshake. Their other APIs equal those of this node. */
-const UNREPORTED_VERSIONS: ReadonlyMap<number, number> = new Map([[TxnOffsetCommit.key, 5], [DeleteGroups.key, 2], [
-  StreamsGroupDescribe.key,
-  0,
-]]);
 
 export class OutgoingRequests {
   readonly #network: PeerNetwork;
@@ -73,7 +65,7 @@ export class OutgoingRequests {
   commonVersion(apiKey: number, ownVersion: number): number {
     const versions = [...this.#connections.keys()].filter((node) => this.canReach(node)).map((node) => {
       const apis = this.#network.context.identity.introductionOf(node)?.apis ?? [];
-      return apis.length === 0 ? UNREPORTED_VERSIONS.get(apiKey) ?? ownVersion : apis.find(({ key }) => key === apiKey)?.maxVersion ?? -1;
+      return apis.find(({ key }) => key === apiKey)?.maxVersion ?? -1;
     });
     return Math.min(ownVersion, ...versions);
   }

@@ -1,10 +1,9 @@
 /**
  * UpdateFeatures, versions 0-2 (KIP-584): changes feature levels. If one change is invalid, the whole request is refused. To lower a level,
  * the request must explicitly allow a downgrade. `barnabas.version` only rises, and only if all nodes support the new level.
- * `share.version` cannot change below version level 3.
  */
 import { errorCode, UpdateFeatures, type UpdateFeaturesRequest, type UpdateFeaturesResponse } from "../../protocol/mod.ts";
-import { FEATURE_LEVELS, featureLevels, refusalOfFeature, type Result, VERSION_FEATURE } from "../../state/mod.ts";
+import { FEATURE_LEVELS, featureLevels, type Result, VERSION_FEATURE } from "../../state/mod.ts";
 import { onCluster } from "../security/access/rules.ts";
 import { handler, type RequestContext } from "../handler.ts";
 
@@ -57,8 +56,6 @@ function whyInvalid({ feature, maxVersionLevel, upgradeType, allowDowngrade }: U
     return maxVersionLevel === 0 ? `Feature ${feature} not found.` : `Local controller ${services.nodeId} does not support this feature.`;
   }
   if (maxVersionLevel > levelMax) return `Local controller ${services.nodeId} only supports versions 0-${levelMax}`;
-  const tooEarly = refusalOfFeature(services.controller.image, feature);
-  if (tooEarly !== null) return tooEarly.message;
   if (upgradeType === UPGRADE && !allowDowngrade && maxVersionLevel < featureLevels(services.controller.image).get(feature)!) {
     return `Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.`;
   }

@@ -3,7 +3,7 @@ import { resolveShareGroupConfig, type ShareGroupConfig } from "../../config/mod
 import { type Deadline, narrow, stopIfBroken } from "../../io/mod.ts";
 import { kafkaError, type NodeId, nodeId, type Uuid } from "../../protocol/mod.ts";
 import type { FencedWriter } from "../../coordinator/mod.ts";
-import { featureLevel, refusalBelowLevel, refused, type Result, type TopicImage, VERSION_LEVELS } from "../../state/mod.ts";
+import { featureLevel, refused, type Result, type TopicImage } from "../../state/mod.ts";
 import { type Backlog, decodeWindow, DeliveryWindow, encodeWindow, type StoredWindow, windowBelow } from "../../state/share/mod.ts";
 import type { AnyHandler } from "../handler.ts";
 import type { Services } from "../services.ts";
@@ -73,8 +73,7 @@ export class Shares implements ShareGroups {
   refusal(): Outcome | null {
     const { image } = this.#services.controller;
     if (featureLevel(image, "share.version") >= 1) return null;
-    return refusalBelowLevel(image, VERSION_LEVELS.queues, "use share groups") ??
-      { error: "UNSUPPORTED_VERSION", message: "Share groups are off: the feature share.version has level 0" };
+    return { error: "UNSUPPORTED_VERSION", message: "Share groups are off: the feature share.version has level 0" };
   }
 
   configOf(groupId: string): ShareGroupConfig {

@@ -6,7 +6,6 @@
  */
 import { narrow } from "../../io/mod.ts";
 import { copyProblem, errorCode, ImportRecords, type KafkaErrorName } from "../../protocol/mod.ts";
-import { refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
 import { denial, whole } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 import { advanceLogStart } from "../operations/delete_records.ts";
@@ -27,7 +26,7 @@ export const importRecords = handler({
   async handle({ topic, partition: index, offset, records, logStartOffset, timeoutMs }, { services, bufferRef, deadline }) {
     const { image } = services.controller;
     const action = `import records into "${topic}-${index}"`;
-    const led = refusalBelowLevel(image, VERSION_LEVELS.elastic, action) ?? ledPartition(services, topic, index);
+    const led = ledPartition(services, topic, index);
     if (!led.ok) return outcome(led.error, led.message);
     if (image.topics.get(topic)?.internal) return outcome("INVALID_TOPIC_EXCEPTION", `Cannot ${action}: it is an internal topic`);
     const problem = copyProblem(records, offset);

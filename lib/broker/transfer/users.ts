@@ -4,7 +4,7 @@
  * unnoticed, so a cluster that allows everything by default gives them only to its super users.
  */
 import { ExportUsers, ImportUsers, type Infer, SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN, SCRAM_MECHANISMS } from "../../protocol/mod.ts";
-import { type AccessRecord, refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
+import { type AccessRecord } from "../../state/mod.ts";
 import { onCluster } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
 import { outcome } from "./records.ts";
@@ -46,8 +46,7 @@ export const importUsers = handler({
       { type: "credentialChanged", user, mechanism: SCRAM_MECHANISMS[mechanism - 1]!, credential }
     ));
     await controller.current(deadline);
-    const row = refusalBelowLevel(controller.image, VERSION_LEVELS.elastic, "restore a backup") ??
-      (records.length === 0 ? null : await controller.changeAccess(records, deadline));
+    const row = records.length === 0 ? null : await controller.changeAccess(records, deadline);
     return row === null || row.ok ? outcome("NONE", null) : outcome(row.error, row.message);
   },
   refuse: (_request, error, errorMessage) => outcome(error, errorMessage),

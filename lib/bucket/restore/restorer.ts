@@ -3,15 +3,7 @@
  * the only state, so the next controller continues where this one has stopped.
  */
 import { OFFSETS_TOPIC, type Uuid } from "../../protocol/mod.ts";
-import {
-  type BucketImage,
-  isTiered,
-  movesForReplicationFactor,
-  targetReplicas,
-  type TopicImage,
-  VERSION_LEVELS,
-  versionLevel,
-} from "../../state/mod.ts";
+import { type BucketImage, isTiered, movesForReplicationFactor, targetReplicas, type TopicImage } from "../../state/mod.ts";
 import { type Catalog, Draft, indexAt } from "../catalog/catalog.ts";
 import { sizeOf } from "../catalog/contents.ts";
 import { keyOf } from "../catalog/types.ts";
@@ -204,8 +196,7 @@ export class Restorer {
     try {
       if (progress.source === null) {
         const catalog = await this.#catalogAt(source.manifestNumber);
-        const mayBeTiered = versionLevel(controller.image) >= VERSION_LEVELS.tiering;
-        progress.isTiered = mayBeTiered && catalog.topics.get(source.topicId)?.metadata.isTiered === true;
+        progress.isTiered = catalog.topics.get(source.topicId)?.metadata.isTiered === true;
         progress.source = await sourceOf(store, catalog, source);
       }
       const isInCatalog = !progress.isTiered || source.topicId === topicId || this.#writer.adopt(topicId, progress.source);

@@ -2,7 +2,7 @@
 import { invariant } from "../../base/mod.ts";
 import { expiryTime } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes } from "../../protocol/mod.ts";
-import { type BucketImage, hasTieredPartitions, refusalBelowLevel, VERSION_LEVELS } from "../../state/mod.ts";
+import { type BucketImage, hasTieredPartitions } from "../../state/mod.ts";
 import { Catalog, Draft } from "../catalog/catalog.ts";
 import type { Pack } from "../catalog/types.ts";
 import { type Context, isController, log, STEP_MS, undoMs } from "../context.ts";
@@ -284,8 +284,6 @@ export class Writer {
   async #open(takesOver: boolean): Promise<Session> {
     const { services: { io, controller }, store } = this.#context;
     const { term } = controller.quorum();
-    const tooOld = refusalBelowLevel(controller.image, VERSION_LEVELS.bucket, "use the bucket");
-    if (tooOld !== null) throw new StepFailed(tooOld.message);
     const announcements = new Announcements(this.#context, term);
     if (takesOver) await this.#reclaim(term, announcements);
     const found = await this.#load();

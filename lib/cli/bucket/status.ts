@@ -49,8 +49,8 @@ export const status = command({
   },
 });
 
-function healthFields({ health, undoMs, verification, lackingTopics = [] }: Status): Fields {
-  const { url, state, ageMs, lagMs, problem, readProblem = null, damagedObjectCount, lackingTopicCount = 0, strayObjectCount = 0 } = health;
+function healthFields({ health, undoMs, verification, lackingTopics }: Status): Fields {
+  const { url, state, ageMs, lagMs, problem, readProblem = null, damagedObjectCount, lackingTopicCount, strayObjectCount = 0 } = health;
   const lostTopicCount = health.lostTopicCount - lackingTopicCount;
   const fields: Fields = [
     ["Bucket", url],

@@ -115,7 +115,7 @@ function storedProperties(host: HostProcess, path: string): Promise<string> {
 }
 
 /** Returns the ports in a node's properties file, or null if the file lacks one or was written for a different data directory. */
-function storedPorts(text: string, path: string): Partial<Ports> | null {
+function storedPorts(text: string, path: string): Ports | null {
   const values = new Map(parseProperties(text).lines.map(({ name, value }) => [name, value]));
   if (values.get("log.dirs") !== path) return null;
   const portOf = (address: string | undefined): number | null => {
@@ -126,9 +126,8 @@ function storedPorts(text: string, path: string): Partial<Ports> | null {
   const http = portOf(values.get("admin.listener"));
   const voter = values.get("controller.quorum.voters")?.split(",").find((voter) => voter.startsWith(`${values.get("node.id")}@`));
   const peers = portOf(voter?.split("@")[1]);
-  // The files of earlier releases lack this port.
   const registry = portOf(values.get("schema.registry.listener"));
-  return kafka === null || http === null || peers === null ? null : { kafka, http, peers, ...registry !== null && { registry } };
+  return kafka === null || http === null || peers === null || registry === null ? null : { kafka, http, peers, registry };
 }
 
 /**

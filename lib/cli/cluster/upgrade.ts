@@ -40,8 +40,8 @@ no node can go back. Without this command, the level rises by itself after versi
 
 function levelText(out: Output, { level, possibleLevel, risesInMs, nodes }: Responses.VersionLevel, newestLevel: number): string {
   const table = out.table(
-    [{ title: "NODE", align: "right" }, { title: "VERSION" }, { title: "LEVELS" }],
-    nodes.map(({ id, version, levelMax }) => [id, version ?? "unknown", levelMax === null ? "not reachable" : `1-${levelMax}`]),
+    [{ title: "NODE", align: "right" }, { title: "VERSION" }, { title: "HIGHEST LEVEL" }],
+    nodes.map(({ id, version, levelMax }) => [id, version ?? "unknown", String(levelMax ?? "not reachable")]),
   );
   const next = risesInMs !== null
     ? `. It rises to ${possibleLevel} in ${durationText(risesInMs)}`

@@ -5,15 +5,7 @@
 import type { BrokerSettings } from "../../config/mod.ts";
 import { type Deadline, type Io, stopIfBroken, type Timer } from "../../io/mod.ts";
 import { type NodeId, toNumberOrInfinity } from "../../protocol/mod.ts";
-import {
-  type BalancePlan,
-  type MetadataDelta,
-  planMoves,
-  refusalBelowLevel,
-  topicWithReplicaOn,
-  VERSION_LEVELS,
-  versionLevel,
-} from "../../state/mod.ts";
+import { type BalancePlan, type MetadataDelta, planMoves, topicWithReplicaOn } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import type { Controller } from "../types.ts";
 import { type ClusterUsage, clusterUsage, type DescribeDisk } from "./usage.ts";
@@ -86,8 +78,6 @@ export class Balancer {
   /** Returns why automatic balancing does not run now, or null. */
   get waitsFor(): string | null {
     const { controller: { image }, settings, io } = this.#options;
-    const tooLow = refusalBelowLevel(image, VERSION_LEVELS.elastic, "move partitions");
-    if (tooLow !== null) return tooLow.message;
     const gone = this.#fencedFor(this.#rebuildMs);
     const away = [...this.#fencedAt.keys()].filter((id) => !gone.has(id) && !image.leaving.has(id));
     if (!settings.balanceEnable) return 'Automatic balancing is off ("balance.enable=false")';
@@ -142,7 +132,7 @@ export class Balancer {
     const { controller, settings, nodeId } = this.#options;
     const { image } = controller;
     const mayHaveWork = image.leaving.size > 0 || settings.balanceEnable && image.brokers.size > 1;
-    return !this.#isClosed && mayHaveWork && versionLevel(image) >= VERSION_LEVELS.elastic && controller.quorum().leader === nodeId;
+    return !this.#isClosed && mayHaveWork && controller.quorum().leader === nodeId;
   }
 
   /** Ensures that a round starts after `delayMs` at the latest. */

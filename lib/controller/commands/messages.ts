@@ -10,7 +10,6 @@ import {
   message,
   nullable,
   PEER_MESSAGE_VERSIONS as versions,
-  since,
   string,
   uuid,
 } from "../../protocol/mod.ts";
@@ -54,7 +53,7 @@ export const Command = api(
   }),
 );
 
-/** Asks the leader of partitions to hand them over to their preferred leaders. Only sent from version level 2 on. */
+/** Asks the leader of partitions to hand them over to their preferred leaders. */
 export const YieldLeadership = api(
   "PeerYieldLeadership",
   message({
@@ -84,7 +83,7 @@ export const DescribeQuorum = api(
       term: int64,
       highWatermark: int64,
       voters: quorumReplicas,
-      observers: since(6, quorumReplicas, []),
+      observers: quorumReplicas,
     },
   }),
 );

@@ -15,8 +15,6 @@ import {
   refusalOfVoterChange,
   refused,
   type Result,
-  VERSION_LEVELS,
-  versionLevel,
 } from "../../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import type { Proposals } from "../commands/proposals.ts";
@@ -80,9 +78,7 @@ export class VoterChanges {
     if (this.#requests > 0) return;
     const { voters: founders, quorum } = this.#options.settings;
     // The settings of this node do not show a pending change by hand yet.
-    const setting = image.configs("broker", "").get(QUORUM_SIZE_CONFIG) ?? quorum.size;
-    // Nodes of an older version expect all founders to vote.
-    const text = versionLevel(image) < VERSION_LEVELS.elastic ? "auto" : setting;
+    const text = image.configs("broker", "").get(QUORUM_SIZE_CONFIG) ?? quorum.size;
     const size = text === "auto" || text === "manual" ? text : Number(text);
     const change = nextVoterChange({ leader, nodes, founders, size, deadAfterMs: quorum.replaceAfterMs });
     if (change !== null) this.#append(change);

@@ -2,7 +2,7 @@
  * The runs of the cluster suite with a rolling upgrade. The cluster starts at an older version level, and nodes are upgraded and go back while
  * faults happen. Then all are upgraded, and the level rises. Each node has its own rack, and consumers read from one of these racks.
  */
-import { VERSION_LEVEL_MAX } from "../../state/mod.ts";
+import { VERSION_LEVEL_MAX, VERSION_LEVELS } from "../../state/mod.ts";
 import { RACKS } from "../broker/knobs.ts";
 import { BrokerRun } from "../broker/run.ts";
 import type { Fault, Plan, Suite } from "../plan.ts";
@@ -32,7 +32,7 @@ export const upgradeSuite: Suite = {
     const upgrade = {
       [UPGRADE_AT]: upgradeAt,
       [OLD_NODE]: 1 + draws.below(nodes),
-      [OLD_LEVEL]: 1 + new Draws(seed, "plan/old_level").below(VERSION_LEVEL_MAX - 1),
+      [OLD_LEVEL]: VERSION_LEVELS.first + new Draws(seed, "plan/old_level").below(VERSION_LEVEL_MAX - VERSION_LEVELS.first),
       "version.level.delay.ms": draws.below(1_000),
     };
     return {

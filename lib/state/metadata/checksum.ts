@@ -44,7 +44,7 @@ const topicParts = ({ name, topicId, internal, partitions, configs, restore, tie
   configParts(configs),
   ...restore === undefined ? [] : restoreParts(restore),
   ...sortedTiers({ tiers }).map(([partition, { startOffset, checkedEpoch }]) => [partition, startOffset, checkedEpoch]),
-  // Omits `uncleanEpoch` and `neverInSync`. A node with an older version does not have these fields, and a different checksum would stop it.
+  // Omits `uncleanEpoch` and `neverInSync`. Adding them needs a version level, because a different checksum stops a node.
   ...partitions.map(({ partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, adding, removing, doubtful = [] }) => {
     const move = adding || removing ? [adding, removing] : [];
     return [partition, leader, leaderEpoch, partitionEpoch, replicas, isr, elr, ...move, ...doubtful];

@@ -1,7 +1,5 @@
 /** Kafka's feature flags, such as `group.version`, and the levels that Barnabas supports. Source: KIP-584, KIP-848, KIP-890, KIP-932. */
-import type { Refusal } from "./commands.ts";
 import type { MetadataImage } from "./image.ts";
-import { refusalBelowLevel, VERSION_LEVELS } from "./version_level.ts";
 
 /** Highest supported level of each feature, which is also its default. Level 0 switches a feature off. */
 export const FEATURE_LEVELS: ReadonlyMap<string, number> = new Map([
@@ -18,12 +16,7 @@ export function featureLevels(image: Pick<MetadataImage, "features">): ReadonlyM
   return new Map(Array.from(FEATURE_LEVELS.keys(), (name) => [name, featureLevel(image, name)]));
 }
 
-/** Returns the level of a feature in the cluster. 0 for an unknown feature, and for one that needs a higher version level. */
+/** Returns the level of a feature in the cluster. 0 for an unknown feature. */
 export function featureLevel(image: Pick<MetadataImage, "features">, name: string): number {
-  return refusalOfFeature(image, name) === null ? image.features.get(name) ?? FEATURE_LEVELS.get(name) ?? 0 : 0;
-}
-
-/** Returns a refusal if the version level of the cluster is too low for a feature, and null otherwise. */
-export function refusalOfFeature(image: Pick<MetadataImage, "features">, name: string): Refusal | null {
-  return name === "share.version" ? refusalBelowLevel(image, VERSION_LEVELS.queues, "use share groups") : null;
+  return image.features.get(name) ?? FEATURE_LEVELS.get(name) ?? 0;
 }

@@ -153,7 +153,7 @@ export interface MetadataImage {
   readonly clusterId: Uuid;
   /** Random id of the list of nodes, or `ZERO_UUID` without a list. It tells two clusters apart that were given the same cluster id. */
   readonly originId: Uuid;
-  /** Empty below version level 2, and on a single node that has never listened for other nodes. */
+  /** Empty on a single node that has never listened for other nodes. */
   readonly nodes: ReadonlyMap<NodeId, NodeImage>;
   readonly brokers: ReadonlyMap<NodeId, BrokerImage>;
   /** Nodes that are being removed. They get no new replicas and no vote, and give up those that they have. */

@@ -28,7 +28,7 @@ export function checkDecision(state: MetadataState, records: readonly MetadataRe
   const willBeActive: IsActive = (id) => fenced.has(id) ? !fenced.get(id) : wasActive(id);
   const check = (topic: TopicImage, before: PartitionImage | undefined, next: PartitionImage): void => {
     const rule = brokenRule(next, willBeActive) ?? (before === undefined || before === next ? null : brokenRuleOfChange(before, next));
-    // A partition that was stored in a wrong state, for example by an older version, must not stop one controller after another.
+    // A partition that was stored in a wrong state by a bug must not stop one controller after another.
     if (rule === null || before !== undefined && brokenRule(before, wasActive) !== null) return;
     broken(`${rule}, but "${topic.name}-${next.partition}" changes from ${JSON.stringify(before ?? null)} to ${JSON.stringify(next)}`);
   };

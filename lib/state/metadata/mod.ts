@@ -10,11 +10,11 @@ export { preferredElectionResult } from "./partitions/decide_leaders.ts";
 export { bestLog, COMPARED_LOGS_MIN, comparedReplicas } from "./partitions/best_log.ts";
 export { isDoubtful, mayElectPreferred } from "./partitions/leadership.ts";
 export { hasPartitionsToHandOver, isNeeded, worksWithout } from "./partitions/full_disk.ts";
-export { FEATURE_LEVELS, featureLevel, featureLevels, refusalOfFeature } from "./features.ts";
+export { FEATURE_LEVELS, featureLevel, featureLevels } from "./features.ts";
 export type * from "./image.ts";
 export { RESCUE_WALL_MS, TERMS_MAX } from "./image.ts";
 export { MetadataMachine } from "./machine.ts";
-export { decodeRecords, encodeRecords, levelOfRecord, type MetadataRecord, UnreadableMetadata } from "./records.ts";
+export { decodeIdAndLevel, decodeRecords, encodeRecords, levelOfRecord, type MetadataRecord, UnreadableMetadata } from "./records.ts";
 export {
   isMoving,
   isUnderReplicated,

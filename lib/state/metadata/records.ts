@@ -333,13 +333,13 @@ const codecs: Readonly<Record<MetadataRecord["type"], Codec>> = {
   ),
 };
 
-/** Levels above the first have their own record type. A version that lacks the level thus stops here, before it misreads later records. */
+/** The version level has its own record type. A version that lacks the level thus stops here, before it misreads later records. */
 const levelCodec = codec<"featureSet", Infer<typeof schema.versionLevelSet>, Draft<typeof schema.versionLevelSet>>(
   23,
   schema.versionLevelSet,
   ({ level }) => ({ level }),
   ({ level }) => {
-    if (level < VERSION_LEVELS.first || level > VERSION_LEVEL_MAX) throw newer(`version level ${level}`);
+    if (level < 1 || level > VERSION_LEVEL_MAX) throw newer(`version level ${level}`);
     return { type: "featureSet", feature: VERSION_FEATURE, level };
   },
 );
@@ -347,18 +347,15 @@ const levelCodec = codec<"featureSet", Infer<typeof schema.versionLevelSet>, Dra
 const byId: ReadonlyMap<number, Codec> = new Map([...Object.values(codecs), levelCodec].map((each) => [each.id, each]));
 
 function codecOf(record: MetadataRecord): Codec {
-  const raisesLevel = record.type === "featureSet" && record.feature === VERSION_FEATURE && record.level > VERSION_LEVELS.first;
-  return raisesLevel ? levelCodec : codecs[record.type];
+  return record.type === "featureSet" && record.feature === VERSION_FEATURE ? levelCodec : codecs[record.type];
 }
 
 /** Returns the lowest version level at which a record may be written. Add a rule here for each new field of an existing record type. */
 export function levelOfRecord(record: MetadataRecord): number {
   if (record.type === "bucketChanged" && lineageParts(record.bucket).length > 0) return VERSION_LEVELS.lineage;
-  if (record.type === "bucketChanged" && record.bucket.neededManifest > 0) return VERSION_LEVELS.tiering;
   const partitions = record.type === "topicCreated" ? record.topic.partitions : "partitions" in record ? record.partitions : [];
   if (partitions.some(({ doubtful }) => doubtful !== undefined)) return VERSION_LEVELS.faultModel;
-  const isMoving = partitions.some(({ adding, removing }) => adding !== undefined || removing !== undefined);
-  return isMoving ? VERSION_LEVELS.elastic : levelOfRecordId(codecOf(record).id);
+  return levelOfRecordId(codecOf(record).id);
 }
 
 /** Encodes the records of one request as a Raft entry. */
@@ -377,11 +374,15 @@ export function encodeRecords(records: readonly MetadataRecord[]): Uint8Array {
 /** Initial buffer size. Most records are much smaller. */
 const BODY_BYTES = 512;
 
+/** Decodes only the id and the version level of the cluster, which is fast for a large snapshot. @throws {UnreadableMetadata} */
+export const decodeIdAndLevel = (bytes: Uint8Array): MetadataRecord[] => decodeRecords(bytes, [codecs.clusterCreated.id, levelCodec.id]);
+
 /** Decodes a Raft entry. @throws {UnreadableMetadata} */
-export function decodeRecords(bytes: Uint8Array): MetadataRecord[] {
+export function decodeRecords(bytes: Uint8Array, onlyTypes?: readonly number[]): MetadataRecord[] {
   try {
     const records: MetadataRecord[] = [];
     for (const { type, version, required, body } of decode(schema.entrySchema, 0, new Reader(bytes)).records) {
+      if (onlyTypes?.includes(type) === false) continue;
       const reader = byId.get(type);
       if (version < 0) {
         throw new UnreadableMetadata(`Cannot read the metadata: a record of type ${type} has version ${version}, it is damaged`);

@@ -3,7 +3,7 @@ import { invariant } from "../../base/mod.ts";
 import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes, uuidToBytes } from "../../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
-import { DataDirectoryRefused, RESTORE_ADVICE } from "../errors.ts";
+import { DataDirectoryRefused, RESTORE_ADVICE, UPGRADE_ADVICE } from "../errors.ts";
 import { readManifest } from "../checkpoint/manifest.ts";
 import { type DirectoryRepair, isInCluster, type StorageSettings } from "../settings.ts";
 
@@ -85,7 +85,7 @@ export async function claimDataDirectory(
     const save = (deadline: Deadline) => writeMeta(io, directory, meta, deadline);
     // Sync the parent directory before `meta.json` is created. Later starts find `meta.json` and skip this sync.
     if (found === null) await syncParent(io, directory, deadline);
-    const isCurrent = found?.formatVersion === FORMAT_VERSION && found.clusterId === meta.clusterId && found.directoryId === directoryId;
+    const isCurrent = found?.clusterId === meta.clusterId && found.directoryId === directoryId;
     if (!isCurrent || found.isNew || newRepair !== null || state === "restored") await save(deadline);
     if (repair === "raft") await setRaftAside(io, directory, "raft", deadline);
     // No other node has this metadata, so no later repair may replace it.
@@ -268,6 +268,7 @@ function check(
   directory: string,
   { nodeId, clusterId, voters }: Pick<StorageSettings, "nodeId" | "clusterId" | "voters">,
 ): void {
+  if (found.formatVersion < FORMAT_VERSION) throw refused(directory, `it has the old format ${found.formatVersion}`, UPGRADE_ADVICE);
   if (found.formatVersion > FORMAT_VERSION) {
     throw refused(
       directory,

@@ -17,7 +17,7 @@ export interface SerializedLog {
   readonly partition: number;
   readonly start: number;
   readonly end: number;
-  /** Absent in checkpoints written by older Barnabas versions. */
+  /** This and other fields can be absent in an entry that was copied from an old checkpoint (decision 100). */
   readonly highWatermark?: number;
   readonly cleanedTo?: number;
   readonly purgeOffset?: number;
@@ -29,7 +29,7 @@ export interface SerializedLog {
   readonly damage?: OffsetRange;
   readonly epochs: readonly (readonly [number, number])[];
   readonly producers: readonly ProducerRow[];
-  /** Producer states to which a truncation can roll back. Absent in checkpoints written by older Barnabas versions. */
+  /** Producer states to which a truncation can roll back. */
   readonly committedProducers?: CommittedProducers;
   readonly endedTransactions?: readonly EndedRow[];
   readonly segments: readonly SerializedSegment[];

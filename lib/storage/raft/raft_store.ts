@@ -5,6 +5,7 @@
 import { invariant } from "../../base/mod.ts";
 import { type Deadline, DeadlineExceeded, type Io } from "../../io/mod.ts";
 import { readInt32, writeInt32 } from "../../protocol/records/mod.ts";
+import type { StorageSettings } from "../settings.ts";
 import type { Entry, HardState, SnapshotMeta } from "../../raft/types.ts";
 import { jsonOf, readWholeFile, replaceFile } from "../directory/durable_file.ts";
 import { CorruptRaft, RESTORE_ADVICE } from "../errors.ts";
@@ -35,6 +36,7 @@ export class StoredRaft implements RaftStore {
   #appliedIndex = 0;
   readonly #io: Io;
   readonly #directory: string;
+  readonly #check: StorageSettings["checkRaft"];
   #record: WalRecorder | null = null;
   #isDiskFull = (): boolean => false;
   /** The durable state, which the next checkpoint saves. */
@@ -57,7 +59,8 @@ export class StoredRaft implements RaftStore {
   /** Whether Raft's directory exists and its name is durable. */
   #isMade = false;
 
-  constructor(io: Io, directory: string) {
+  constructor(io: Io, directory: string, check: StorageSettings["checkRaft"]) {
+    this.#check = check;
     this.#io = io;
     this.#directory = directory;
   }
@@ -189,14 +192,14 @@ export class StoredRaft implements RaftStore {
   }
 
   /**
-   * Checks after the WAL replay that the Raft log has no gap, and reaches the stored commit index.
+   * Checks after the WAL replay that the Raft log has no gap, and reaches the stored commit index. Then calls `checkRaft`.
    * @throws {CorruptRaft} otherwise, which means that files were lost.
    */
   checkCommitted(): void {
     this.#checkNoGap();
-    const { hardState, lastIndex } = this.#durable;
+    const { hardState, entries, lastIndex } = this.#durable;
     const commit = hardState?.commit ?? 0;
-    if (lastIndex >= commit) return;
+    if (lastIndex >= commit) return this.#check({ hardState, entries, snapshot: this.#snapshot });
     throw new CorruptRaft(
       `Cannot recover Raft: "${this.#directory}" is too old: entries up to ${commit} were committed, but the last one found is ${lastIndex}. ` +
         `Nothing was changed. Put that folder back if it was moved. ${RESTORE_ADVICE}`,

@@ -10,9 +10,9 @@ import { BucketFiles } from "./bucket_files.ts";
 import { checkPruning, pruned } from "./catalog.ts";
 import { DiskFiles } from "./disk_files.ts";
 import type { BackupFiles, Lock } from "./files.ts";
-import { filesOf, type FirstManifest, type Manifest, type PartitionBackup, type RecordFile, upgraded } from "./manifest.ts";
+import { filesOf, type Manifest, type PartitionBackup, type RecordFile } from "./manifest.ts";
 
-/** Only a manifest with share groups has this format, because older versions would take them for consumer groups. Others have format 2. */
+/** The format of a manifest with share groups. Others have format 2. */
 const FORMAT = 3;
 const READ_BYTES = 2 * 1024 * 1024;
 const MANIFEST = /^backup-([1-9]\d{0,8})\.json$/;
@@ -89,7 +89,7 @@ export class BackupDirectory {
     return (await this.#list("")).flatMap((name) => MANIFEST.exec(name)?.[1] ?? []).map(Number).sort((a, b) => b - a);
   }
 
-  /** Reads all manifests. @throws {TransferFailed} if one has a newer format. */
+  /** Reads all manifests. @throws {TransferFailed} if one has an unsupported format. */
   async catalog(): Promise<Catalog> {
     const [manifests, damaged]: [Manifest[], number[]] = [[], []];
     for (const number of await this.numbers()) {
@@ -139,10 +139,14 @@ export class BackupDirectory {
     if (format !== undefined && format > FORMAT) {
       throw new TransferFailed(`"${path}" has format ${format}: use a newer version of Barnabas`);
     }
-    const isIntact = backup?.number === number && crc === crcOf(backup);
-    const manifest = !isIntact ? null : format === 1 ? upgraded(backup as unknown as FirstManifest) : backup;
+    if (backup?.number !== number || crc !== crcOf(backup)) return null;
+    if (format === 1) {
+      throw new TransferFailed(
+        `"${path}" has format 1, which only the executable of commit 2d417b88 reads. Use a new directory for backups`,
+      );
+    }
     // The names become paths, so they must not come from the file unchecked.
-    return manifest !== null && filesOf(manifest.topics).every(({ name }) => RECORD_FILE.test(name)) ? manifest : null;
+    return filesOf(backup.topics).every(({ name }) => RECORD_FILE.test(name)) ? backup : null;
   }
 
   /** Completes a backup, or replaces its manifest. Needs the lock. */

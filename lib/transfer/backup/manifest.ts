@@ -95,15 +95,3 @@ export function summaryOf({ number, createdAtMs, scope, topics, groups, cluster,
     notes,
   };
 }
-
-/** The manifest of format 1, which lacks the inherited settings. */
-export type FirstManifest = Omit<Manifest, "scope" | "topics"> & {
-  readonly topics: readonly (Omit<TopicBackup, "history" | "settings"> & { readonly settings: Settings })[];
-};
-
-/** Converts a manifest of format 1. Assumes Kafka's retention, so that a restore asks before that deletes records. */
-export function upgraded(manifest: FirstManifest): Manifest {
-  const inherited = { "cleanup.policy": "delete", "retention.ms": "604800000" };
-  const topics = manifest.topics.map((topic) => ({ ...topic, history: 0, settings: { own: topic.settings, inherited } }));
-  return { ...manifest, scope: "cluster", topics };
-}

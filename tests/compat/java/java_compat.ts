@@ -295,7 +295,7 @@ scenario("FeatureCommand finds the features of groups and transactions", async (
   const { stdout } = await tool("features", ["describe"]);
   expect(stdout).toMatch(/group\.version.*FinalizedVersionLevel: 1/);
   expect(stdout).toMatch(/transaction\.version.*FinalizedVersionLevel: 2/);
-  expect(stdout).toMatch(new RegExp(`barnabas\\.version.*SupportedMinVersion: 1.*FinalizedVersionLevel: ${VERSION_LEVEL_MAX}\\b`));
+  expect(stdout).toMatch(new RegExp(`barnabas\\.version.*SupportedMinVersion: 5.*FinalizedVersionLevel: ${VERSION_LEVEL_MAX}\\b`));
   expect(stdout).toMatch(/share\.version.*FinalizedVersionLevel: 2/);
 });
 

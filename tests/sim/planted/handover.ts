@@ -29,7 +29,7 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "the controller elects preferred leaders without asking the current ones",
     suite,
     file: "lib/controller/node_controller.ts",
-    line: "if (!asksLeaders) return",
+    line: "if (isUnclean || this.#remote === null) return",
     wrong: "if (true) return",
     seedsMax: 20,
   },

@@ -9,12 +9,17 @@ export const RELEASES = join(import.meta.dirname, "../../system/node/releases");
 export const ALICE = { mechanism: "SCRAM-SHA-512", username: "alice", password: "alice-secret" } as const;
 export const ALICE_READS = { principal: "User:alice", operation: "read", resourceType: "topic", resourceName: "orders" };
 
-/** Stores all files of a directory as one compressed JSON object, with the content in base64. */
-export async function pack(directory: string, file: string): Promise<void> {
+/** Returns the content of all files of a directory in base64, by their paths. */
+export async function filesIn(directory: string): Promise<Record<string, string>> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true });
   const paths = entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name)).sort();
   const files = await Promise.all(paths.map(async (path) => [relative(directory, path), await readFile(path, "base64")]));
-  await writeFile(file, brotliCompressSync(JSON.stringify(Object.fromEntries(files)), { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }));
+  return Object.fromEntries(files);
+}
+
+/** Stores all files of a directory as one compressed JSON object. */
+export async function pack(directory: string, file: string): Promise<void> {
+  await writeFile(file, brotliCompressSync(JSON.stringify(await filesIn(directory)), { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }));
 }
 
 export async function unpack(file: string, directory: string): Promise<void> {

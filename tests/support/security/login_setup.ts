@@ -24,7 +24,6 @@ import {
   Writer,
 } from "../../../lib/protocol/mod.ts";
 import { type AccessRecord, AccessState } from "../../../lib/state/access/mod.ts";
-import { VERSION_FEATURE, VERSION_LEVEL_MAX } from "../../../lib/state/mod.ts";
 import { FakeBackpressure, FakeSocket } from "../broker/fake_socket.ts";
 import { join } from "../broker/harness.ts";
 import { ManualTime } from "../io/manual_time.ts";
@@ -60,7 +59,6 @@ export class LoginPort {
   readonly fatal: string[] = [];
   /** Answers the broker's HTTP requests. */
   respond: (request: Request) => Response = () => new Response(null, { status: 404 });
-  readonly features = new Map([[VERSION_FEATURE, VERSION_LEVEL_MAX]]);
   readonly #image;
   readonly #onApplied: ((delta: unknown, image: unknown) => void)[] = [];
   #accept!: (socket: Socket) => SocketHandler;
@@ -76,7 +74,7 @@ export class LoginPort {
     const net = { ...real.net, listen, fetch: async (request: Request) => this.respond(request) };
     const io = this.io = { ...real, clock, timers, deadlines: createDeadlines(clock, timers), net };
     const brokers = new Map([[1, { id: 1, directoryId }]]);
-    const image = this.#image = { features: this.features, index: 1, access: new AccessState(), clusterId: "cluster", brokers };
+    const image = this.#image = { index: 1, access: new AccessState(), clusterId: "cluster", brokers };
     const onApplied = (listener: () => void) => (this.#onApplied.push(listener), { cancel() {} });
     const controller = { image, onApplied, current: async () => true } as unknown as Services["controller"];
     this.logins = new Logins(io, config, controller);

@@ -51,9 +51,8 @@ test("conflicts with tiered storage are refused, in either order", async () => {
   await expectRefused(cluster, "config set broker log.remote.storage.enable=true log.local.retention.ms=-1", '"log.retention.ms=');
 });
 
-test("tieringProblem() asks for an upgrade, or for a bucket", () => {
-  const [settings, image] = [new NodeSettings(new Map([["bucket.url", "s3://a"]])), new MetadataState()];
-  expect(tieringProblem(settings, image, "topic", "a", new Map([["remote.storage.enable", "true"]]))).toContain("needs version level 5");
+test("tieringProblem() asks for a bucket", () => {
+  const image = new MetadataState();
   expect(tieringProblem(new NodeSettings(), image, "broker", "", new Map([["log.remote.storage.enable", "true"]]))).toContain("--bucket");
 });
 

@@ -39,7 +39,7 @@ test("an administrator sees the plan, removes a node with progress, and cancels 
 });
 
 test("an administrator checks whether a node may stop, and raises the version level", async () => {
-  let levelMax = 1;
+  let levelMax = 5;
   await using cluster = await TestCluster.start({
     settings: { "admin.listener": "127.0.0.1:0" },
     tuningOf: (id) => id === 3 ? { levelMax } : {},
@@ -49,13 +49,13 @@ test("an administrator checks whether a node may stop, and raises the version le
   await page.getByText("2 of 3 nodes run a newer version").waitFor();
   await click(page, "Stop check for node 2");
   await page.getByText("The metadata would lose its majority").waitFor();
-  levelMax = 2;
+  levelMax = 6;
   await cluster.start(3);
   await page.getByText("The other nodes can take over").waitFor();
   await click(page, "Close");
-  await page.getByText("It rises to 2 in").waitFor();
+  await page.getByText("It rises to 6 in").waitFor();
   await checkView(page, "nodes-upgrade");
   await click(page, "Raise now");
   await submit(page, "Raise level");
-  expect(cluster.node(1).controller.versions.status().level).toBe(2);
+  expect(cluster.node(1).controller.versions.status().level).toBe(6);
 });

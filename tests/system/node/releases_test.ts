@@ -4,9 +4,11 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { VERSION_LEVEL_MAX } from "../../../lib/state/mod.ts";
 import { Admin, type ClientOptions, Consumer, Producer, ShareConsumer } from "../../../mod.ts";
-import { ALICE, ALICE_READS, RELEASES, serve, temporaryDirectory, unpack } from "../../support/node/release_fixture.ts";
+import { ALICE, ALICE_READS, filesIn, RELEASES, serve, temporaryDirectory, unpack } from "../../support/node/release_fixture.ts";
 
 const PROGRAM = [process.execPath, join(import.meta.dirname, "../../../main.ts")];
+const TOO_OLD = ["level_1.json.br", "level_2.json.br"];
+const SUPPORTED = readdirSync(RELEASES).filter((file) => !TOO_OLD.includes(file));
 
 /** Returns the committed values of partition 0 up to the value `last`. */
 async function valuesOf(options: ClientOptions, topic: string, last: string): Promise<readonly string[]> {
@@ -30,7 +32,15 @@ async function firstJob(bootstrapServers: string): Promise<string> {
   return new TextDecoder().decode(record!.value!);
 }
 
-test.each(readdirSync(RELEASES))("a node has all data of %s, accepts more, and reaches the highest version level", async (file) => {
+test.each(TOO_OLD)("a node refuses the directory %s, and changes no file", async (file) => {
+  await using directory = await temporaryDirectory();
+  await unpack(join(RELEASES, file), directory.path);
+  const before = await filesIn(directory.path);
+  await expect(serve(PROGRAM, directory.path)).rejects.toThrow(/has version level [12], and this version needs 5\. Start .* 2d417b88/);
+  expect(await filesIn(directory.path)).toEqual(before);
+}, 60_000);
+
+test.each(SUPPORTED)("a node has all data of %s, accepts more, and reaches the highest version level", async (file) => {
   await using directory = await temporaryDirectory();
   await unpack(join(RELEASES, file), directory.path);
   await using node = await serve(PROGRAM, directory.path);

@@ -3,9 +3,8 @@ import { expect, spyOn, test } from "bun:test";
 import { nextTurn } from "../../../lib/io/mod.ts";
 import { Identity } from "../../../lib/peers/handshake.ts";
 import { APIS, ApiVersions, DeleteGroups, nodeId, TxnOffsetCommit, UpdateFeatures } from "../../../lib/protocol/mod.ts";
-import { featureLevel, VERSION_FEATURE, versionLevel } from "../../../lib/state/mod.ts";
+import { VERSION_FEATURE, VERSION_LEVELS, versionLevel } from "../../../lib/state/mod.ts";
 import { runWith } from "../../support/cli/fake.ts";
-import { added } from "../../support/security/acls.ts";
 import { TestCluster } from "../../support/cluster.ts";
 import { useSteadyClock } from "../../support/steady_clock.ts";
 import { TestClient } from "../../support/node/client.ts";
@@ -19,96 +18,60 @@ const urlOf = (cluster: TestCluster, id = 1) => `http://127.0.0.1:${cluster.node
 const run = (cluster: TestCluster, ...args: string[]) =>
   runWith({ isReal: true, env: { BARNABAS_ADMIN_URL: urlOf(cluster) } }, "cluster", ...args);
 
-/** Starts a cluster in which node 3 supports only level 1. */
+/** Starts a cluster in which node 3 supports only level 5. */
 async function startMixed(delayMs: string, settings: Readonly<Record<string, string>> = {}) {
-  const levels = new Map([[3, 1]]);
+  const levels = new Map([[3, 5]]);
   const cluster = await TestCluster.start({
     settings: { ...WITH_ADMIN, [DELAY]: delayMs, ...settings },
-    tuningOf: (id) => ({ levelMax: levels.get(id) ?? 2 }),
+    tuningOf: (id) => ({ levelMax: levels.get(id) ?? 6 }),
   });
   return { cluster, levels, [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() };
 }
 
-async function setLevel(cluster: TestCluster, id: number, maxVersionLevel: number, validateOnly = false, feature = VERSION_FEATURE) {
+async function setLevel(cluster: TestCluster, id: number, maxVersionLevel: number, validateOnly = false) {
   using client = await TestClient.connect({ address: cluster.address(id) });
-  const featureUpdates = [{ feature, maxVersionLevel, allowDowngrade: true, upgradeType: 3 }];
+  const featureUpdates = [{ feature: VERSION_FEATURE, maxVersionLevel, allowDowngrade: true, upgradeType: 3 }];
   return (await client.call(UpdateFeatures, { timeoutMs: 10_000, featureUpdates, validateOnly })).errorMessage;
 }
 
 test("the version level rises by itself when the last node is upgraded, and an old node is refused from then on", async () => {
   await using setup = await startMixed("0");
   const { cluster, levels } = setup;
-  expect(cluster.node(1).controller.versions.status()).toMatchObject({ level: 1, possibleLevel: 1, risesInMs: null });
-  expect(await setLevel(cluster, 1, 2)).toEndWith("node 3 supports only level 1, so upgrade it");
+  expect(cluster.node(1).controller.versions.status()).toMatchObject({ level: 5, possibleLevel: 5, risesInMs: null });
+  expect(await setLevel(cluster, 1, 6)).toEndWith("node 3 supports only level 5, so upgrade it");
   await cluster.stop(3);
   levels.clear();
   await cluster.start(3);
-  await cluster.until((image) => versionLevel(image) === 2);
-  expect(await setLevel(cluster, 1, 1)).toEndWith("it only rises");
+  await cluster.until((image) => versionLevel(image) === 6);
+  expect(await setLevel(cluster, 1, 5)).toEndWith("it only rises");
 
   await cluster.stop(3);
   cluster.replaceDisk(3);
-  levels.set(3, 1);
+  levels.set(3, 5);
   const log = collectLog();
   void cluster.start(3);
   await log.until("Upgrade node 3");
-});
-
-test("share.version is 0 and cannot change until the last node supports level 3", async () => {
-  let levelMax = 2;
-  await using cluster = await TestCluster.start({ settings: { [DELAY]: "0" }, tuningOf: (id) => id === 3 ? { levelMax } : {} });
-  const shareVersion = () => featureLevel(cluster.node(1).controller.image, "share.version");
-  expect(shareVersion()).toBe(0);
-  expect(await setLevel(cluster, 1, 1, false, "share.version")).toContain("needs version level 3, and the cluster has level 2");
-  await cluster.stop(3);
-  levelMax = 3;
-  await cluster.start(3);
-  await cluster.until((image) => versionLevel(image) === 3);
-  expect(shareVersion()).toBe(2);
-  expect(await setLevel(cluster, 1, 1, false, "share.version")).toBeNull();
-  await cluster.until((image) => featureLevel(image, "share.version") === 1);
-});
-
-test("below level 2, all founders keep their votes, and no new command is sent to a controller that may not know it", async () => {
-  await using setup = await startMixed("0", { "controller.quorum.size": "1" });
-  const { cluster } = setup;
-  const { controller, services: { io } } = cluster.node(1);
-  await cluster.stop(2);
-  await cluster.start(2);
-  expect(controller.quorum().voters).toHaveLength(3);
-
-  for (const id of [2, 3]) cluster.kill(id);
-  const deadline = io.deadlines.in("test", 1_000);
-  const rows = await Promise.all([
-    controller.setLeaving([nodeId(2)], true, deadline),
-    controller.setLeaving([nodeId(2)], false, deadline),
-    controller.changeVoter(nodeId(2), false, deadline),
-    controller.removeNode(nodeId(2), deadline),
-    controller.pinTopic("orders", true, deadline),
-    controller.changeAccess([added({ host: "10.0.0.0/8" })], deadline),
-  ]);
-  expect(rows).toMatchObject(rows.map(() => ({ error: "UNSUPPORTED_VERSION" })));
 });
 
 test("one node can hold the version level back, until an administrator raises it while all nodes run", async () => {
   using _clock = useSteadyClock();
   await using setup = await startMixed("3600000");
   const { cluster, levels } = setup;
-  expect(await run(cluster, "upgrade", "--yes")).toMatchObject({ code: 1, error: expect.stringContaining("node 3 supports only level 1") });
+  expect(await run(cluster, "upgrade", "--yes")).toMatchObject({ code: 1, error: expect.stringContaining("node 3 supports only level 5") });
   await cluster.stop(3);
-  expect(await setLevel(cluster, 1, 2)).toEndWith("node 3 is not reachable, so start it");
+  expect(await setLevel(cluster, 1, 6)).toEndWith("node 3 is not reachable, so start it");
   levels.clear();
   await cluster.start(3, { [DELAY]: "-1" });
-  expect(await setLevel(cluster, 1, 2, true)).toBeNull();
-  expect(cluster.node(1).controller.versions.status()).toMatchObject({ level: 1, possibleLevel: 2, risesInMs: null });
-  expect(await setLevel(cluster, 1, 3)).toContain("node 1 supports only level 2");
-  expect((await run(cluster, "upgrade", "--dry-run")).out).toContain("has version level 1. It can rise to 2");
-  expect(await run(cluster, "upgrade", "--yes")).toMatchObject({ code: 0, out: expect.stringMatching(/has version level 2\n$/) });
-  expect(await setLevel(cluster, 1, 2)).toBeNull();
+  expect(await setLevel(cluster, 1, 6, true)).toBeNull();
+  expect(cluster.node(1).controller.versions.status()).toMatchObject({ level: 5, possibleLevel: 6, risesInMs: null });
+  expect(await setLevel(cluster, 1, 7)).toContain("node 1 supports only level 6");
+  expect((await run(cluster, "upgrade", "--dry-run")).out).toContain("has version level 5. It can rise to 6");
+  expect(await run(cluster, "upgrade", "--yes")).toMatchObject({ code: 0, out: expect.stringMatching(/has version level 6\n$/) });
+  expect(await setLevel(cluster, 1, 6)).toBeNull();
 
   using client = await TestClient.connect({ address: cluster.address(1) });
   const { finalizedFeatures } = await client.call(ApiVersions, { clientSoftwareName: "test", clientSoftwareVersion: "1" });
-  expect(finalizedFeatures).toContainEqual({ name: VERSION_FEATURE, minVersionLevel: 2, maxVersionLevel: 2 });
+  expect(finalizedFeatures).toContainEqual({ name: VERSION_FEATURE, minVersionLevel: 6, maxVersionLevel: 6 });
 });
 
 test("cluster may-stop waits until the other nodes are back and in sync, and /readyz?in-sync reports a replica that is behind", async () => {
@@ -143,7 +106,10 @@ test("cluster may-stop waits until the other nodes are back and in sync, and /re
 
 test.each([
   ["is as new", APIS, [6, 3]],
-  ["does not report its APIs", [], [5, 2]],
+  ["has an older version of an API", APIS.map(({ key, maxVersion }) => ({ key, maxVersion: key === DeleteGroups.key ? 2 : maxVersion })), [
+    6,
+    2,
+  ]],
   ["lacks an API", APIS.filter((api) => api !== DeleteGroups), [6, undefined]],
 ])("only a forwarding listener advertises the versions that all nodes serve, if one node %s", async (_what, apis, expected) => {
   const { introduce } = Identity.prototype;
@@ -159,4 +125,16 @@ test.each([
     return [TxnOffsetCommit, DeleteGroups].map(({ key }) => apiKeys.find(({ apiKey }) => apiKey === key)?.maxVersion);
   };
   expect([await versionsOf(1), await versionsOf(2)]).toEqual([[...expected], [6, 3]]);
+});
+
+test("a node that supports only an older protocol between nodes is refused, and is asked to upgrade", async () => {
+  await using cluster = await TestCluster.start({ tuningOf: () => ({ levelMax: VERSION_LEVELS.first }) });
+  await cluster.stop(3);
+  const { introduce } = Identity.prototype;
+  using _older = spyOn(Identity.prototype, "introduce").mockImplementation(function (this: Identity) {
+    return { ...introduce.call(this), ...this.nodeId === 3 && { minVersion: 5, maxVersion: 8 } };
+  });
+  const log = collectLog();
+  void cluster.start(3);
+  await log.until("Upgrade node 3");
 });

@@ -3,7 +3,6 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { openCluster } from "../../../lib/client/mod.ts";
 import { type Disk, IoFailed, nextTurn } from "../../../lib/io/mod.ts";
-import { crc32c } from "../../../lib/protocol/mod.ts";
 import { BackupDirectory, createBackup, Mirror } from "../../../lib/transfer/mod.ts";
 import { Admin, Broker, type ClientOptions, Producer } from "../../../mod.ts";
 import { io } from "../../support/client/setup.ts";
@@ -190,7 +189,7 @@ test("only backup delete removes the last copy of a topic", async () => {
   expect(await listed()).toMatchObject([{ number: 5 }]);
 });
 
-test("a further backup shares no damaged file, and a backup of format 1 can be restored", async () => {
+test("a further backup shares no damaged file, and a backup of format 1 is refused", async () => {
   await using broker = await startBroker({ topics: ["orders"] });
   const directory = newDirectory();
   await write(broker, "ab");
@@ -198,12 +197,14 @@ test("a further backup shares no damaged file, and a backup of format 1 can be r
   const path = `${directory}/records/1-1.log`;
   writeFileSync(path, readFileSync(path).fill(9, 61));
   expect((await cli(broker, "backup", directory, "--keep", "1")).out).toContain("are damaged: orders-0");
-  const { scope: _, topics, ...rest } = await (await BackupDirectory.open(io, directory)).manifest(2);
-  const backup = { ...rest, topics: topics.map(({ history: _, settings, ...topic }) => ({ ...topic, settings: settings.own })) };
-  writeFileSync(`${directory}/backup-2.json`, JSON.stringify({ format: 1, crc: crc32c(Buffer.from(JSON.stringify(backup))), backup }));
   await using target = await startBroker();
   expect(await cli(target, "restore", directory)).toMatchObject(OK);
   expect(await read(target)).toBe("0a 1b");
+
+  const manifest = `${directory}/backup-2.json`;
+  writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, "utf8")), format: 1 }));
+  expect(await cli(target, "restore", directory)).toMatchObject(failure("has format 1"));
+  expect(await cli(broker, "backup", directory)).toMatchObject(failure("has format 1"));
 });
 
 test("other files in a directory stop no further backup, and a damaged manifest hides no other backup", async () => {

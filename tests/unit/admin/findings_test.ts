@@ -32,6 +32,9 @@ const HEALTHY: BrokerFacts = {
   unready: [],
   recentElections: 0,
   snapshotFailure: null,
+  allowsFaults: false,
+  bucket: null,
+  queues: { unusableDeadLetterTopics: NONE, failingDeadLetters: NONE, fullPartitions: NONE },
   disk: { totalBytes: 100 * GIB, usableBytes: 50 * GIB },
   logBytes: GIB,
   recentCommitMs: 5,
@@ -78,7 +81,7 @@ const queues = (more: Partial<QueueFacts>) => ({
 
 const BUCKET: BucketFacts = {
   ...{ url: "s3://a/b", state: "copying", ageMs: 0, lagMs: 60_000, problem: null, isController: false },
-  ...{ damagedObjectCount: 0, unconfirmedTopicCount: 0, lostTopicCount: 0 },
+  ...{ damagedObjectCount: 0, unconfirmedTopicCount: 0, lostTopicCount: 0, lackingTopicCount: 0 },
 };
 /** Returns a cluster with these facts about the bucket. Node 1 is the controller. */
 const buckets = (...all: (Partial<BucketFacts> | null)[]) =>

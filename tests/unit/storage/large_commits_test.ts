@@ -148,15 +148,15 @@ for (const steps of ["large", "truncation", "truncation large", "large truncatio
   });
 }
 
-test("a start marks a directory of an older version, because that version cannot read large commits", async () => {
+test("a start refuses a directory of format 1, and leaves its format", async () => {
   const io = testIo(memory());
   const metaOf = async (): Promise<Record<string, unknown>> =>
     JSON.parse(new TextDecoder().decode(await readWholeFile(io, `${DIRECTORY}/meta.json`, LATER) as Uint8Array));
   await (await started(io)).close(deadline(io));
   const older = new TextEncoder().encode(JSON.stringify({ ...await metaOf(), formatVersion: 1 }));
   await replaceFile(io, DIRECTORY, "meta.json", [older], LATER);
-  await (await openStorage(io, LARGE, DIRECTORY)).close(deadline(io));
-  expect(await metaOf()).toMatchObject({ formatVersion: 2 });
+  await expect(openStorage(io, LARGE, DIRECTORY)).rejects.toThrow("it has the old format 1");
+  expect(await metaOf()).toMatchObject({ formatVersion: 1 });
 });
 
 test("a large commit does not wait for a change of its log that waits for the next commit", async () => {

@@ -11,7 +11,7 @@ import { topicsText } from "./words.ts";
 const KEEP_ALL = new Map([["cleanup.policy", "delete"], ["retention.ms", "-1"], ["retention.bytes", "-1"]]);
 
 /** Returns the names of the topics that wait for a confirmation. @param only null for all. */
-export function waitingTopics({ restores, contents, lackingTopics = [] }: BucketStatus, only: string | null) {
+export function waitingTopics({ restores, contents, lackingTopics }: BucketStatus, only: string | null) {
   const namesOf = (rows: readonly { readonly topic: string }[]) => rows.map(({ topic }) => topic).filter((name) => (only ?? name) === name);
   return {
     restored: namesOf(restores.filter(({ phase }) => phase === "unconfirmed")),
@@ -31,7 +31,7 @@ export async function lossOfConfirmation(
   const brokers = topics.length === 0 ? [] : await brokerLayers(services, call.deadline);
   const losses = new Map(topics.flatMap((topic) => [...lossOfRelease(topic, brokers)]));
   const sentences = [await lossesText(services, losses, call) ?? []].flat();
-  if (lost.length > 0 || status.contents === null && status.health.lostTopicCount > (status.health.lackingTopicCount ?? 0)) {
+  if (lost.length > 0 || status.contents === null && status.health.lostTopicCount > status.health.lackingTopicCount) {
     const where = lost.length > 0 ? ` in ${topicsText(services, call.caller, lost)}` : "";
     sentences.push(`The records that the cluster has lost${where} expire in the bucket, which has their only copy.`);
   }

@@ -4,7 +4,7 @@ import type { Services } from "../../../broker/mod.ts";
 import { formatAddress } from "../../../config/mod.ts";
 import type { Planned } from "../../../controller/mod.ts";
 import { type NodeId, nodeId } from "../../../protocol/mod.ts";
-import { MOVE_REASONS, refusalBelowLevel, type Result, Spread, VERSION_LEVELS } from "../../../state/mod.ts";
+import { MOVE_REASONS, type Result, Spread } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
 import { onCluster } from "../access.ts";
 import { lossOfRemoval } from "../losses/moves.ts";
@@ -96,7 +96,6 @@ export function balanceRoutes(api: Api, { services, balancer, isRemoved }: Admin
     answer: Balance,
     answers: { 200: "The nodes and the rest of the plan" },
   }, async ({ deadline }) => {
-    requireOk(refusalBelowLevel(controller.image, VERSION_LEVELS.elastic, "move partitions"));
     await balancer.balanceNow(deadline);
     return await view();
   });

@@ -56,7 +56,7 @@ function statusRoutes(api: Api, context: AdminContext): void {
     answer: BucketStatus,
     answers: { 200: "The state of the bucket" },
   }, async ({ query: { topic: only, limit = LIMIT.default }, caller, deadline }) => {
-    const { contents, restores: all, lackingTopics = [], ...status } = valueOf(await bucketOf(context).status(deadline));
+    const { contents, restores: all, lackingTopics, ...status } = valueOf(await bucketOf(context).status(deadline));
     const { authorizer, controller } = context.services;
     const isVisible = visibleTopic(authorizer, caller);
     const isWanted = (topic: string) => (only ?? topic) === topic && isVisible({ topic });

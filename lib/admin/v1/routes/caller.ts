@@ -213,7 +213,6 @@ export function peerSessionRoutes(app: OpenAPIHono, { logins: { sessions } }: Se
   app.on(["GET", "DELETE"], `${PEER_SESSIONS_PATH}/:id`, ({ req }) => {
     if (req.method === "DELETE") sessions.close(req.param("id"));
     const identity = sessions.identityOf(req.param("id"));
-    // Nodes below version level 5 understand only a principal.
     return Response.json(identity?.groups === NO_GROUPS ? identity.principal : identity);
   });
 }

@@ -59,7 +59,7 @@ export const Cluster = z.object({
     additionalProperties: { type: "integer", description: "Level of the feature", examples: [1] },
   }),
   brokers: field(z.array(Broker), "Nodes that have served Kafka clients, ordered by id", []),
-  nodes: field(z.array(Member), "All nodes, ordered by id. Empty on a single node, and below version level 2", []),
+  nodes: field(z.array(Member), "All nodes, ordered by id. Empty on a single node", []),
   bucket: orNull(BucketHealth, "State of the copy in the bucket, as this node knows it; null without `bucket.url`"),
 }).openapi("Cluster");
 

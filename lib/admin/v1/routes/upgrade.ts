@@ -13,14 +13,14 @@ import { Refused } from "../status.ts";
 const tag = "cluster";
 
 export const VersionLevel = z.object({
-  level: count("Version level of the cluster", 1),
-  possibleLevel: count("Highest level that all nodes are known to support", 2),
+  level: count("Version level of the cluster", 6),
+  possibleLevel: count("Highest level that all nodes are known to support", 7),
   risesInMs: field(z.int().min(0).nullable(), "Time until the level rises by itself; null if it does not", 3600000),
   nodes: field(
     z.array(z.object({
       id: field(z.int().min(0), "Id of the node", 1),
       version: field(z.string().nullable(), "Version of its executable; null if unknown", "1.0.0"),
-      levelMax: field(z.int().nullable(), "Highest level that it supports; null if it is not reachable", 2),
+      levelMax: field(z.int().nullable(), "Highest level that it supports; null if it is not reachable", 7),
       levelDelayMs: field(z.int(), "Its setting `version.level.delay.ms`; -1 holds the level back", 3600000),
     })),
     "Nodes, ordered by id",
@@ -28,7 +28,7 @@ export const VersionLevel = z.object({
   ),
 }).openapi("VersionLevel");
 
-const NewVersionLevel = z.strictObject({ level: field(z.int().min(1), "The new level", 2) }).openapi("NewVersionLevel");
+const NewVersionLevel = z.strictObject({ level: field(z.int().min(1), "The new level", 7) }).openapi("NewVersionLevel");
 
 export const StopCheck = z.object({
   node: field(z.int().min(0), "Id of the node", 1),

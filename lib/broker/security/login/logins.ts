@@ -17,7 +17,6 @@ import {
   ScramServer,
   toNumberOrInfinity,
 } from "../../../protocol/mod.ts";
-import { refusalBelowLevel, VERSION_LEVELS } from "../../../state/mod.ts";
 import { auditDenial } from "../access/audit.ts";
 import { LineLimit } from "../access/line_limit.ts";
 import { ANONYMOUS } from "../../call.ts";
@@ -66,7 +65,6 @@ export class Logins {
   readonly sessions: Sessions;
   readonly #io: Io;
   readonly #config: NodeSettings;
-  readonly #controller: UserSource;
   #signOn: Promise<SingleSignOn> | null = null;
   /** Null until first use, because most brokers have no logins. */
   #rules: ReadonlyMap<string, LoginRules> | null = null;
@@ -78,7 +76,6 @@ export class Logins {
   constructor(io: Io, config: NodeSettings, controller: UserSource) {
     this.#io = io;
     this.#config = config;
-    this.#controller = controller;
     this.#lineLimit = new LineLimit(io.clock);
     this.users = new StoredUsers(io, controller);
     this.sessions = new Sessions(io.clock, this.users);
@@ -233,9 +230,6 @@ export class Logins {
     if (user.length > USER_NAME_LENGTH_MAX) throw new SaslFailed(`the user name is longer than ${USER_NAME_LENGTH_MAX} characters`);
     // ANONYMOUS is often a super user for an internal listener. An ACL for the user "*" would apply to everyone.
     if ([ANONYMOUS, ALL_USERS].includes(`User:${user}`)) throw new SaslFailed(`the user name "${user}" is reserved: use another account`);
-    // An older node would judge forwarded requests without their groups.
-    const refusal = groups === NO_GROUPS ? null : refusalBelowLevel(this.#controller.image, VERSION_LEVELS.userGroups, "use groups");
-    if (refusal !== null) throw new SaslFailed(refusal.message);
     return { ...loggedIn(user, false), groups, lifetimeMs };
   }
 

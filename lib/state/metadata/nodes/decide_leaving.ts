@@ -9,7 +9,6 @@ import type { MetadataRecord } from "../records.ts";
 import type { MetadataRules } from "../rules.ts";
 import type { MetadataState } from "../state.ts";
 import { growsWithCluster } from "../topic_name.ts";
-import { refusalBelowLevel, VERSION_LEVELS } from "../version_level.ts";
 
 type Decided = Decision<MetadataRecord, readonly [Result<null>]>;
 
@@ -28,7 +27,7 @@ export function refusalOfRemoval(image: MetadataImage, ids: readonly NodeId[], i
   const unknown = isRetry ? undefined : ids.find((id) => !isKnown(image, id));
   if (unknown !== undefined) return refused("BROKER_ID_NOT_REGISTERED", `Cannot ${action}: the cluster has no node ${unknown}`);
   const added = notLeaving(image, ids);
-  return added.length === 0 ? null : tooFewNodes(image, added, action) ?? refusalBelowLevel(image, VERSION_LEVELS.elastic, action);
+  return added.length === 0 ? null : tooFewNodes(image, added, action);
 }
 
 const isKnown = ({ nodes, brokers }: MetadataImage, id: NodeId): boolean => nodes.has(id) || brokers.has(id);

@@ -5,7 +5,6 @@ import { done, type NodeListToCreate, type NodeToJoin, type Refusal, refused, ty
 import type { MetadataImage, NodeImage } from "../image.ts";
 import type { MetadataRecord } from "../records.ts";
 import type { MetadataState } from "../state.ts";
-import { refusalBelowLevel, VERSION_LEVELS } from "../version_level.ts";
 
 type Decided<T> = Decision<MetadataRecord, readonly [Result<T>]>;
 
@@ -18,8 +17,6 @@ const unchanged = <T>(row: Result<T>): Decided<T> => ({ records: [], reply: [row
 /** Stores the founders as the first nodes. Changes nothing if the list exists. */
 export function createNodeList(state: MetadataState, { originId, founders }: NodeListToCreate): Decided<null> {
   if (state.originId !== ZERO_UUID) return unchanged(done(null));
-  const tooLow = refusalBelowLevel(state, VERSION_LEVELS.elastic, "store the list of nodes");
-  if (tooLow !== null) return unchanged(tooLow);
   const nodes = founders.map((node): MetadataRecord => ({ type: "nodeRegistered", node }));
   return { records: [{ type: "nodeListCreated", originId }, ...nodes], reply: [done(null)] };
 }
@@ -29,8 +26,6 @@ export function createNodeList(state: MetadataState, { originId, founders }: Nod
  * keeps its entry: only the handshake can tell a node that has lost its data from a second process with the same id.
  */
 export function joinNode(state: MetadataState, { id: wanted, ...node }: NodeToJoin): Decided<NodeId> {
-  const tooLow = refusalBelowLevel(state, VERSION_LEVELS.elastic, "add a node");
-  if (tooLow !== null) return unchanged(tooLow);
   const cannot = (why: string) => unchanged<NodeId>(refused("INVALID_REGISTRATION", `Cannot add a node: ${why}`));
   const nodes = [...state.nodes.values()];
   const known = nodes.find(({ directoryId }) => directoryId === node.directoryId);
@@ -70,8 +65,6 @@ export function updateNode(state: MetadataState, node: NodeImage, voters: readon
 /** Removes a node and its broker. Refuses while the node votes or has replicas. */
 export function removeNode(state: MetadataState, id: NodeId, voters: readonly NodeId[], isRetry = false): Decided<null> {
   const action = `remove node ${id}`;
-  const tooLow = refusalBelowLevel(state, VERSION_LEVELS.elastic, action);
-  if (tooLow !== null) return unchanged(tooLow);
   if (voters.includes(id)) return unchanged(refused("INVALID_REQUEST", `Cannot ${action}: it is a voter`));
   if (!state.nodes.has(id)) return unchanged(isRetry ? done(null) : notRegistered(action));
   const topic = topicWithReplicaOn(state, id);

@@ -7,7 +7,6 @@ import type { Decision } from "../../machine.ts";
 import { done, type Refusal, refused, type Result, type VoterToChange } from "../commands.ts";
 import type { MetadataImage } from "../image.ts";
 import type { MetadataRecord } from "../records.ts";
-import { refusalBelowLevel, VERSION_LEVELS } from "../version_level.ts";
 
 export const QUORUM_SIZE_CONFIG = "controller.quorum.size";
 
@@ -31,8 +30,6 @@ export function changeVoter(
 export function refusalOfVoterChange(image: MetadataImage, voters: readonly NodeId[], { id, isVoter }: VoterToChange): Refusal | null {
   const action = `${isVoter ? "add" : "remove"} voter ${id}`;
   const cannot = (why: string, error: Refusal["error"] = "INVALID_REQUEST") => refused(error, `Cannot ${action}: ${why}`);
-  const tooLow = refusalBelowLevel(image, VERSION_LEVELS.elastic, action);
-  if (tooLow !== null) return tooLow;
   if (!isVoter) {
     if (!voters.includes(id)) return cannot(`the voters are ${voters.join(", ")}`, "VOTER_NOT_FOUND");
     return voters.length === 1 ? cannot("it is the only voter") : null;

@@ -3,11 +3,10 @@ import type { Decision } from "../../machine.ts";
 import { done, refused, type Result } from "../commands.ts";
 import type { MetadataImage, TopicImage } from "../image.ts";
 import type { MetadataRecord } from "../records.ts";
-import { refusalBelowLevel, VERSION_LEVELS, versionLevel } from "../version_level.ts";
 
 /** Returns the records for topics that were placed by hand. With one broker, the user had no choice, so nothing is pinned. */
 export function pinRecords(image: MetadataImage, topics: Iterable<TopicImage>): MetadataRecord[] {
-  if (image.brokers.size < 2 || versionLevel(image) < VERSION_LEVELS.elastic) return [];
+  if (image.brokers.size < 2) return [];
   return [...topics].flatMap(({ topicId }) => image.pinned.has(topicId) ? [] : [{ type: "topicPinned", topicId, isPinned: true }]);
 }
 
@@ -15,8 +14,5 @@ export function pinTopic(image: MetadataImage, name: string, isPinned: boolean):
   const action = `${isPinned ? "pin" : "unpin"} "${name}"`;
   const topicId = image.topics.get(name)?.topicId;
   if (topicId === undefined) return { records: [], reply: [refused("UNKNOWN_TOPIC_OR_PARTITION", `Cannot ${action}: it does not exist`)] };
-  const tooLow = refusalBelowLevel(image, VERSION_LEVELS.elastic, action);
-  return tooLow === null
-    ? { records: [{ type: "topicPinned", topicId, isPinned }], reply: [done(null)] }
-    : { records: [], reply: [tooLow] };
+  return { records: [{ type: "topicPinned", topicId, isPinned }], reply: [done(null)] };
 }

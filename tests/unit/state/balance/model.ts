@@ -11,7 +11,6 @@ import {
   type MetadataRules,
   MetadataState,
   planMoves,
-  VERSION_FEATURE,
 } from "../../../../lib/state/mod.ts";
 
 export const GIB = 2 ** 30;
@@ -33,7 +32,6 @@ export class Model {
 
   /** @param racks the rack of each broker. Ids start at 1. */
   constructor(racks: readonly (string | null)[] | number) {
-    this.state.replay({ type: "featureSet", feature: VERSION_FEATURE, level: 2 });
     for (const rack of typeof racks === "number" ? Array<null>(racks).fill(null) : racks) this.join(rack);
   }
 

@@ -8,7 +8,6 @@ import {
   MetadataState,
   movesForReplicationFactor,
   stateChecksum,
-  VERSION_FEATURE,
 } from "../../../../lib/state/mod.ts";
 import { electionByLogs } from "./elections.ts";
 
@@ -28,7 +27,6 @@ const machine = new MetadataMachine({
 /** Returns a cluster with a topic that has these partitions. The brokers 1 and 2 share a rack, as do 3 and 4, and 5 and 6. */
 function cluster(partitions: readonly number[][], name = "orders", brokers = 6) {
   const state = new MetadataState();
-  state.replay({ type: "featureSet", feature: VERSION_FEATURE, level: 2 });
   const run = (command: MetadataCommand) => {
     const { records, reply } = machine.decide(state, command);
     for (const record of records) state.replay(record);

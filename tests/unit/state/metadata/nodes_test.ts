@@ -35,7 +35,6 @@ const register = (state: MetadataState, id: number) =>
 
 function oneNode(): MetadataState {
   const state = new MetadataState();
-  run(state, { kind: "raiseVersionLevel", level: 2 });
   run(state, { kind: "createNodeList", list: { originId: uuid(9), founders: [{ ...machineAt(1), id: nodeId(1) }] } });
   return state;
 }
@@ -47,7 +46,6 @@ test("joinNode gives a directory one id, and leaves the entry of a known id unch
   );
   expect(join(state, 2, 3)).toMatchObject({ error: "INVALID_REGISTRATION" });
   expect(state.nodes.get(nodeId(2))).toMatchObject(machineAt(2));
-  expect(join(new MetadataState(), 2)).toMatchObject({ error: "UNSUPPORTED_VERSION" });
 });
 
 test("removeNode refuses a voter and a node with replicas", () => {

@@ -17,21 +17,21 @@ const level = (level: number): MetadataRecord => ({ type: "featureSet", feature:
 
 test("checkDecision() refuses a record above the version level, and a lower level", () => {
   const state = new MetadataState();
-  const leaving: MetadataRecord = { type: "nodeLeaving", id: nodeId(1), isLeaving: true };
-  expect(() => checkDecision(state, [leaving])).toThrow('"nodeLeaving" is written at level 1');
-  checkDecision(state, [level(2), leaving]);
-  state.replay(level(2));
-  expect(() => checkDecision(state, [level(1)])).toThrow("never decreases");
+  const witnessed: MetadataRecord = { type: "oldCopyWitnessed", ids: [nodeId(1)] };
+  expect(() => checkDecision(state, [witnessed])).toThrow('"oldCopyWitnessed" is written at level 5');
+  checkDecision(state, [level(6), witnessed]);
+  state.replay(level(6));
+  expect(() => checkDecision(state, [level(5)])).toThrow("never decreases");
 });
 
 test("decodeRecords() refuses a version level that this version does not have", () => {
-  expect(decodeRecords(encodeRecords([level(1), level(VERSION_LEVEL_MAX)]))).toEqual([level(1), level(VERSION_LEVEL_MAX)]);
+  expect(decodeRecords(encodeRecords([level(2), level(VERSION_LEVEL_MAX)]))).toEqual([level(2), level(VERSION_LEVEL_MAX)]);
   expect(() => decodeRecords(encodeRecords([level(VERSION_LEVEL_MAX + 1)]))).toThrow("a newer version wrote it");
 });
 
 test('each tagged field of a record has a version level. See "Change a format" in CONTRIBUTING.md before you add one here', () => {
   const source = readFileSync(new URL("../../../../lib/state/metadata/schemas.ts", import.meta.url), "utf8");
-  const fieldsByLevel = [["elr", "uncleanEpoch", "neverInSync", "directoryId"], ["adding", "removing"], [], [], ["neededManifest"], [
+  const fieldsByLevel = [["elr", "uncleanEpoch", "neverInSync", "directoryId", "adding", "removing", "neededManifest"], [
     "doubtful",
   ], ["neededChecksum", "announcedManifest", "announcedId", "isRescued", "isAhead", "offlineExpiryMs"]];
   expect(Array.from(source.matchAll(/(\w+): tagged\(/g), ([, name]) => name).sort()).toEqual(fieldsByLevel.flat().sort());
@@ -41,5 +41,5 @@ test("encodeSnapshot() adds no record above the version level", () => {
   const state = new MetadataState();
   const broker = { id: nodeId(1), rack: null, endpoints: [], brokerEpoch: 1, directoryId: ZERO_UUID, fenced: false };
   state.replay({ type: "brokerRegistered", broker });
-  expect(decodeRecords(encodeSnapshot(state)).map(levelOfRecord)).toEqual([1]);
+  expect(decodeRecords(encodeSnapshot(state)).map(levelOfRecord)).toEqual([5]);
 });

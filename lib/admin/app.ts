@@ -6,15 +6,15 @@ import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
 import { VERSION } from "../version.ts";
 import { clusterStatus, consoleHandler } from "./console.ts";
-import { checkPermission, Denied } from "./denial.ts";
-import type { FactCollector } from "./diagnosis/fact_collector.ts";
-import type { App } from "./forwarding.ts";
-import { browserGuard, type Site } from "./guard.ts";
+import { checkPermission, Denied } from "../http/callers/denial.ts";
+import type { FactCollector } from "../diagnosis/facts/fact_collector.ts";
+import type { App } from "../http/forwarding.ts";
+import { browserGuard, type Site } from "../http/callers/guard.ts";
 import type { AdminContext } from "./context.ts";
-import { identify, isSignOn, withoutLoginDialog } from "./identity.ts";
+import { identify, isSignOn, withoutLoginDialog } from "../http/callers/identity.ts";
 import { collect } from "./metrics/collect.ts";
-import { problem } from "./problem.ts";
-import type { RequestEnv } from "./requests_in_progress.ts";
+import { problem } from "../http/problem.ts";
+import type { RequestEnv } from "../http/requests_in_progress.ts";
 import { behindCount } from "./stop_check.ts";
 
 const DOCS = "/v1/docs";
@@ -73,7 +73,7 @@ export function adminApp(needs: AdminContext): Hono {
  * @param isRestricted whether callers need a login or ACLs. The node cannot check these before it has its metadata.
  */
 export async function startApp(facts: FactCollector, site: Site, isRestricted: boolean): Promise<Hono> {
-  const { diagnoser, publicPart } = await import("./diagnosis/mod.ts");
+  const { diagnoser, publicPart } = await import("../diagnosis/doctor/mod.ts");
   const diagnoseAll = diagnoser(facts);
   const diagnose = isRestricted ? async () => publicPart(await diagnoseAll()) : diagnoseAll;
   const serveConsole = consoleHandler();

@@ -6,12 +6,12 @@ import type { ProcessMeter } from "../io/real/process.ts";
 import type { RegistryServices } from "../registry/mod.ts";
 import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
 import type { LogRing } from "../telemetry/mod.ts";
-import type { FactCollector } from "./diagnosis/fact_collector.ts";
-import type { History } from "./history/history.ts";
-import type { Site } from "./guard.ts";
-import type { DiskSpace } from "./metrics/disk_space.ts";
+import type { FactCollector } from "../diagnosis/facts/fact_collector.ts";
+import type { History } from "../diagnosis/history/history.ts";
+import type { Site } from "../http/callers/guard.ts";
+import type { DiskSpace } from "../diagnosis/facts/disk_space.ts";
 import type { LeadershipChanges } from "./metrics/leadership_changes.ts";
-import type { CertificateFacts } from "./diagnosis/facts.ts";
+import type { CertificateFacts } from "../diagnosis/facts/facts.ts";
 
 export interface AdminDependencies {
   readonly services: RegistryServices;

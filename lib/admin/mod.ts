@@ -7,22 +7,22 @@ import type { Address, Deadline, HttpLimits, Io, TlsServer } from "../io/mod.ts"
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
 import { registryErrorResponse, type RegistryServices } from "../registry/mod.ts";
 import type { AdminDependencies } from "./context.ts";
-import type { FactCollector } from "./diagnosis/fact_collector.ts";
-import { type App, forwardedHttp } from "./forwarding.ts";
-import type { Site } from "./guard.ts";
-import { History } from "./history/history.ts";
-import { DiskSpace } from "./metrics/disk_space.ts";
+import type { FactCollector } from "../diagnosis/facts/fact_collector.ts";
+import { type App, forwardedHttp } from "../http/forwarding.ts";
+import type { Site } from "../http/callers/guard.ts";
+import { History } from "../diagnosis/history/history.ts";
+import { DiskSpace } from "../diagnosis/facts/disk_space.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import type { HttpService } from "./over_kafka.ts";
-import { problem } from "./problem.ts";
-import { type RequestEnv, RequestsInProgress } from "./requests_in_progress.ts";
+import { problem } from "../http/problem.ts";
+import { type RequestEnv, RequestsInProgress } from "../http/requests_in_progress.ts";
 
-export { bucketSummary } from "./bucket_summary.ts";
-export { cleanupDefaultsOf } from "./diagnosis/findings.ts";
-export { setAsideFacts, setAsideFindings } from "./diagnosis/set_aside.ts";
-export type { Finding } from "./diagnosis/mod.ts";
-export { FactCollector } from "./diagnosis/fact_collector.ts";
-export type { CertificateFacts } from "./diagnosis/facts.ts";
+export { bucketSummary } from "../bucket/summary.ts";
+export { cleanupDefaultsOf } from "../diagnosis/findings/rules.ts";
+export { setAsideFacts, setAsideFindings } from "../diagnosis/findings/set_aside.ts";
+export type { Finding } from "../diagnosis/doctor/mod.ts";
+export { FactCollector } from "../diagnosis/facts/fact_collector.ts";
+export type { CertificateFacts } from "../diagnosis/facts/facts.ts";
 export type * as Responses from "./v1/responses.ts";
 export { adminRequestHandler } from "./over_kafka.ts";
 export { History, type ProcessMeter };
@@ -128,7 +128,7 @@ export async function openRegistry(io: Io, address: Address, deadline: Deadline,
   let app: Promise<App> | null = null;
   const listener = await listen(io, address, deadline, security, async (request, env) => {
     if (services === null) return registryErrorResponse(503, "The node is starting: retry in a moment");
-    app ??= import("./registry_app.ts").then(({ registryApp }) => registryApp(services!, site));
+    app ??= import("../registry/http/app.ts").then(({ registryApp }) => registryApp(services!, site));
     return await (await app).fetch(request, env);
   });
   return { ...listener, serve: (needs) => void (services = needs.services) };
@@ -171,7 +171,7 @@ async function listen(
  * simulated time.
  */
 export async function loadAdmin(): Promise<void> {
-  await Promise.all([import("./app.ts"), import("./v1/app.ts"), import("./registry_app.ts")]);
+  await Promise.all([import("./app.ts"), import("./v1/app.ts"), import("../registry/http/app.ts")]);
 }
 
 /** Answers HTTP requests during startup: `/livez` succeeds, and all other paths return status 503. */

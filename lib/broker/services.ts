@@ -21,8 +21,8 @@ import type { StoppedBrokers } from "./metadata/stopped_brokers.ts";
 import type { RecordCheck } from "./produce/types.ts";
 import type { TransactionPartitions } from "./produce/transaction_partitions.ts";
 import type { Quotas } from "./security/quotas/quotas.ts";
-import type { ShareSessions } from "./share/sessions.ts";
-import type { ShareGroups } from "./share/types.ts";
+import type { ShareSessions } from "../queues/sessions.ts";
+import type { ShareGroups } from "../queues/types.ts";
 import type { Traffic } from "./traffic.ts";
 
 export interface Services {

@@ -1,5 +1,5 @@
 /** `barnabas doctor`: prints the diagnosis of a node, after it has also checked the advertised addresses from this machine. */
-import { type Diagnosis, type Finding, type Fix, fix, nodesText, withOwnProbes } from "../admin/diagnosis/mod.ts";
+import { type Diagnosis, type Finding, type Fix, fix, nodesText, withOwnProbes } from "../diagnosis/doctor/mod.ts";
 import { type HttpApi, LOCAL_FLAG, openApi, problemIn, URL_FLAG } from "./http/api.ts";
 import { LOGIN_ADVICE } from "./http/url.ts";
 import type { Context } from "./framework/context.ts";

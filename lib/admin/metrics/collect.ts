@@ -12,7 +12,7 @@ import { VERSION } from "../../version.ts";
 import type { AdminContext } from "../context.ts";
 import { cluster } from "./cluster.ts";
 import { groupLag } from "./group_lag.ts";
-import { queues } from "./queues.ts";
+import { queues } from "../../queues/metrics.ts";
 
 /** Grace period after `transaction.max.timeout.ms` before an open transaction counts as late. The same as in Apache Kafka. */
 const LATE_AFTER_MS = 300_000;

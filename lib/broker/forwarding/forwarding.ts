@@ -16,7 +16,7 @@ import {
 } from "../../protocol/mod.ts";
 import { isBehindLoadBalancer } from "../metadata/endpoints.ts";
 import { type AnyHandler, NO_REPLY, type RequestContext } from "../handler.ts";
-import { namedPartitions } from "../handlers/share_fetch.ts";
+import { namedPartitions } from "../../queues/handlers/share_fetch.ts";
 import type { Services } from "../services.ts";
 import { forwardFetch } from "./fetch.ts";
 import type { OutgoingRequests } from "./outgoing.ts";

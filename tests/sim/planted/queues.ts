@@ -2,7 +2,7 @@
 import type { PlantedBug } from "./types.ts";
 
 const WINDOW = "lib/state/share/window.ts";
-const PARTITION = "lib/broker/share/share_partition.ts";
+const PARTITION = "lib/queues/leader/share_partition.ts";
 
 const bugs: readonly Omit<PlantedBug, "suite">[] = [
   {
@@ -28,14 +28,14 @@ const bugs: readonly Omit<PlantedBug, "suite">[] = [
   },
   {
     name: "a record is finished although its dead letter was not written",
-    file: "lib/broker/share/dead_letters.ts",
+    file: "lib/queues/leader/dead_letters.ts",
     line: "if (!found.ok) return found;",
     wrong: "if (!found.ok) return { ok: true, value: Infinity };",
     seedsMax: 40,
   },
   {
     name: "a share group delivers aborted records",
-    file: "lib/broker/share/acquire.ts",
+    file: "lib/queues/leader/acquire.ts",
     line: "read.abortedTransactions ?? []",
     wrong: "[]",
     seedsMax: 40,

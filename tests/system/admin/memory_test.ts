@@ -1,8 +1,8 @@
 /** The memory of HTTP requests on a node with 512 MiB: permissions before bodies, searches and live tails. */
 import { afterAll, expect, test } from "bun:test";
-import { STREAMS_MAX } from "../../../lib/admin/v1/event_streams.ts";
-import { Scanner } from "../../../lib/admin/v1/records/scanner.ts";
-import { Tail } from "../../../lib/admin/v1/records/tail.ts";
+import { STREAMS_MAX } from "../../../lib/http/api/event_streams.ts";
+import { Scanner } from "../../../lib/search/http/scanner.ts";
+import { Tail } from "../../../lib/search/http/tail.ts";
 import { NODE_CALLER, passwordChanges, writeBatch } from "../../../lib/broker/mod.ts";
 import { STANDARD_AUTHORIZER } from "../../../lib/config/mod.ts";
 import type { RunningNode } from "../../../lib/node/mod.ts";

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { Broker } from "../../../mod.ts";
-import type { FieldError, Problem } from "../../../lib/admin/problem.ts";
+import type { FieldError, Problem } from "../../../lib/http/problem.ts";
 import { broken, Document, type Operation, type RawDocument, type Schema, send } from "../../support/admin/openapi.ts";
 
 /** Low limits, so that generated requests cannot cause much work. */

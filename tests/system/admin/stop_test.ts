@@ -1,6 +1,6 @@
 /** HTTP requests to a node that is stopping. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { RequestsInProgress } from "../../../lib/admin/requests_in_progress.ts";
+import { RequestsInProgress } from "../../../lib/http/requests_in_progress.ts";
 import { createDeadlines } from "../../../lib/io/mod.ts";
 import type { RunningNode } from "../../../lib/node/mod.ts";
 import { ManualTime } from "../../support/io/manual_time.ts";

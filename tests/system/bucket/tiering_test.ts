@@ -11,7 +11,7 @@ import {
   offsetAt,
   readBatches,
 } from "../../../lib/broker/mod.ts";
-import { peek } from "../../../lib/admin/v1/records/peek.ts";
+import { peek } from "../../../lib/search/records/peek.ts";
 import type { RequestContext } from "../../../lib/broker/handler.ts";
 import { importRecords } from "../../../lib/broker/transfer/records.ts";
 import type { BucketLimits } from "../../../lib/bucket/mod.ts";

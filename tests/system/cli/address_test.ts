@@ -1,6 +1,6 @@
 /** One address selects the cluster for every command: in a flag, a variable or a profile. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { Finding } from "../../../lib/admin/diagnosis/mod.ts";
+import type { Finding } from "../../../lib/diagnosis/doctor/mod.ts";
 import { COMMANDS } from "../../../lib/cli/commands.ts";
 import { type Command, isGroup } from "../../../lib/cli/framework/declare.ts";
 import { openCluster } from "../../../lib/client/mod.ts";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { lossOfConfirmation } from "../../../lib/admin/v1/losses/bucket.ts";
+import { lossOfConfirmation } from "../../../lib/bucket/http/losses.ts";
 import { NODE_CALLER } from "../../../lib/broker/mod.ts";
 import type { BucketStatus } from "../../../lib/bucket/mod.ts";
 import { METRICS } from "../../../lib/telemetry/contract.ts";

@@ -1,6 +1,6 @@
 /** `barnabas doctor` with the executable, three real nodes and librdkafka. The tests share one cluster, and each starts where the last has ended. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import type { Finding } from "../../../lib/admin/diagnosis/mod.ts";
+import type { Finding } from "../../../lib/diagnosis/doctor/mod.ts";
 import { Producer } from "../../../lib/connect.ts";
 import { executable } from "../../support/processes/broker.ts";
 import { run } from "../../support/processes/process.ts";

@@ -1,6 +1,6 @@
 /** `barnabas doctor` against broken nodes in this process. The tests also run the commands that it suggests. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { Finding } from "../../../lib/admin/diagnosis/mod.ts";
+import type { Finding } from "../../../lib/diagnosis/doctor/mod.ts";
 import { Admin, Consumer, Producer } from "../../../lib/connect.ts";
 import { createMemoryIo } from "../../../lib/io/memory/mod.ts";
 import { rescue } from "../../../lib/node/mod.ts";

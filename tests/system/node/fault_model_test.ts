@@ -1,6 +1,6 @@
 /** One disk fails while a node is stopped for maintenance (docs/operate/fault-model.md). */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { Finding } from "../../../lib/admin/diagnosis/mod.ts";
+import type { Finding } from "../../../lib/diagnosis/doctor/mod.ts";
 import { Producer } from "../../../lib/connect.ts";
 import type { MetadataImage } from "../../../lib/state/mod.ts";
 import type { NodeStorage } from "../../../lib/storage/mod.ts";

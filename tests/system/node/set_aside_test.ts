@@ -1,6 +1,6 @@
 /** Beyond one bad disk, no node destroys an intact record, and `doctor` reports the loss until an operator confirms it (decision 95). */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { Finding } from "../../../lib/admin/diagnosis/mod.ts";
+import type { Finding } from "../../../lib/diagnosis/doctor/mod.ts";
 import { Producer } from "../../../lib/connect.ts";
 import type { MetadataImage } from "../../../lib/state/mod.ts";
 import { runWith } from "../../support/cli/fake.ts";

@@ -1,7 +1,7 @@
 /** The access rules of the HTTP API, on three nodes. Requests go to node 1, and node 2 has the data, so that requests are forwarded. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { VERSION_LEVEL_MAX } from "../../../lib/state/mod.ts";
-import { forwardHttp } from "../../../lib/admin/forwarding.ts";
+import { forwardHttp } from "../../../lib/http/forwarding.ts";
 import { passwordChanges } from "../../../lib/broker/mod.ts";
 import { STANDARD_AUTHORIZER } from "../../../lib/config/mod.ts";
 import { type Acl, type AclOperation, CLUSTER_RESOURCE, nodeId, type ResourceType } from "../../../lib/protocol/mod.ts";

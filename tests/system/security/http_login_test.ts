@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from "jose";
 import { FactCollector, openAdmin } from "../../../lib/admin/mod.ts";
-import { publicPart } from "../../../lib/admin/diagnosis/mod.ts";
-import { FINDING_IDS } from "../../../lib/admin/diagnosis/finding.ts";
+import { publicPart } from "../../../lib/diagnosis/doctor/mod.ts";
+import { FINDING_IDS } from "../../../lib/diagnosis/findings/finding.ts";
 import { SESSION_MS } from "../../../lib/broker/security/login/sessions.ts";
 import { httpNeedsLogin, loadSettings, NodeSettings } from "../../../lib/config/mod.ts";
 import { createMemoryIo } from "../../../lib/io/memory/mod.ts";

@@ -13,7 +13,7 @@ import {
   ZERO_UUID,
 } from "../../../lib/protocol/mod.ts";
 import { TestClient } from "../../support/node/client.ts";
-import type { Problem } from "../../../lib/admin/problem.ts";
+import type { Problem } from "../../../lib/http/problem.ts";
 
 const broker = await Broker.start({
   storage: "memory",

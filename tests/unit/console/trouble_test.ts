@@ -1,6 +1,6 @@
 /** Which groups count as stuck or far behind. */
 import { expect, test } from "bun:test";
-import { isIgnored, type Progress, progressAfter, type Trouble, troubleOf } from "../../../lib/admin/lag/trouble.ts";
+import { isIgnored, type Progress, progressAfter, type Trouble, troubleOf } from "../../../lib/diagnosis/lag/trouble.ts";
 import { Producer } from "../../../mod.ts";
 import { runWith } from "../../support/cli/fake.ts";
 import { startLaggingNode } from "../../support/console/lagging_node.ts";

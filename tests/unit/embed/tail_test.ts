@@ -1,6 +1,6 @@
 /** Tests the parts of a tail that depend on the HTTP server of the runtime. */
 import { expect, test } from "bun:test";
-import { STREAMS_MAX } from "../../../lib/admin/v1/event_streams.ts";
+import { STREAMS_MAX } from "../../../lib/http/api/event_streams.ts";
 import { Broker } from "../../../mod.ts";
 import { eventsOf } from "../../support/events.ts";
 

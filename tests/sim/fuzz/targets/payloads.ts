@@ -2,7 +2,7 @@
  * Fuzzes the decoders of embedded data: metadata entries and snapshots, group records, consumer protocol data, and responses with headers.
  * A decoder must return a value that survives encoding and decoding, or throw its documented error.
  */
-import { assignedPartitions } from "../../../../lib/admin/lag/members.ts";
+import { assignedPartitions } from "../../../../lib/broker/operations/group_members.ts";
 import {
   decodeAssignment,
   decodeSubscription,

@@ -3,6 +3,7 @@
  * `tests/compat/seen.json`, which `bun tests/compat/run.ts --record` updates. A test checks that the page is up to date.
  */
 import { HANDLERS } from "../lib/broker/mod.ts";
+import { QUEUE_HANDLERS } from "../lib/queues/mod.ts";
 
 /** Versions that each client requested, by client and API, in ascending order. */
 export type Seen = Readonly<Record<string, Readonly<Record<string, readonly number[]>>>>;
@@ -139,7 +140,7 @@ function ranges(versions: readonly number[]): string {
 
 export function compatibilityPage(seen: Seen): string {
   const clients = Object.keys(CLIENTS).filter((client) => client in seen);
-  const served = HANDLERS.map(({ api }) => api).toSorted((a, b) => a.key - b.key);
+  const served = [...HANDLERS, ...QUEUE_HANDLERS].map(({ api }) => api).toSorted((a, b) => a.key - b.key);
   const rows = served.map(({ key, name, minVersion, maxVersion }) =>
     `| ${key} | ${name} | ${minVersion}-${maxVersion} | ${clients.map((client) => ranges(seen[client]![name] ?? [])).join(" | ")} |`
   );

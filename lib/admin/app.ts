@@ -6,15 +6,11 @@ import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
 import { VERSION } from "../version.ts";
 import { clusterStatus, consoleHandler } from "./console.ts";
-import { checkPermission, Denied } from "../http/callers/denial.ts";
-import type { FactCollector } from "../diagnosis/facts/fact_collector.ts";
-import type { App } from "../http/forwarding.ts";
-import { browserGuard, type Site } from "../http/callers/guard.ts";
+import { browserGuard, checkPermission, Denied, identify, isSignOn, type Site, withoutLoginDialog } from "../http/callers/mod.ts";
+import type { FactCollector } from "../diagnosis/mod.ts";
+import { type App, problem, type RequestEnv } from "../http/mod.ts";
 import type { AdminContext } from "./context.ts";
-import { identify, isSignOn, withoutLoginDialog } from "../http/callers/identity.ts";
 import { collect } from "./metrics/collect.ts";
-import { problem } from "../http/problem.ts";
-import type { RequestEnv } from "../http/requests_in_progress.ts";
 import { behindCount } from "./stop_check.ts";
 
 const DOCS = "/v1/docs";

@@ -2,21 +2,20 @@
 import type { KafkaServer, Readiness } from "../broker/mod.ts";
 import type { Bucket } from "../bucket/mod.ts";
 import type { Balancer } from "../controller/mod.ts";
+import type { Feature } from "../feature.ts";
 import type { ProcessMeter } from "../io/real/process.ts";
-import type { RegistryServices } from "../registry/mod.ts";
+import type { QueueServices } from "../queues/mod.ts";
 import type { FollowerLag, VerifyPart } from "../replication/mod.ts";
 import type { LogRing } from "../telemetry/mod.ts";
-import type { FactCollector } from "../diagnosis/facts/fact_collector.ts";
-import type { History } from "../diagnosis/history/history.ts";
-import type { Site } from "../http/callers/guard.ts";
-import type { DiskSpace } from "../diagnosis/facts/disk_space.ts";
+import type { CertificateFacts, DiskSpace, FactCollector, History } from "../diagnosis/mod.ts";
+import type { Site } from "../http/callers/mod.ts";
 import type { LeadershipChanges } from "./metrics/leadership_changes.ts";
-import type { CertificateFacts } from "../diagnosis/facts/facts.ts";
 
 export interface AdminDependencies {
-  readonly services: RegistryServices;
+  readonly services: QueueServices;
   readonly server: KafkaServer;
-  readonly history: History;
+  readonly history: History<QueueServices>;
+  readonly features: readonly Feature[];
   readonly balancer: Balancer;
   /** Null if this node has no `bucket.url`. */
   readonly bucket: Bucket | null;
@@ -32,6 +31,9 @@ export interface AdminDependencies {
   readonly followerLags: () => readonly FollowerLag[];
   readonly verifyPart: VerifyPart;
 }
+
+/** The dependencies of forwarded requests, which a node answers before it is ready. */
+export type ForwardedDependencies = Pick<AdminDependencies, "history" | "features" | "logs" | "bucket">;
 
 /** Dependencies of the routes. */
 export interface AdminContext extends AdminDependencies {

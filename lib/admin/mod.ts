@@ -6,26 +6,16 @@ import { ANONYMOUS, type ListenerTls, NO_ADDRESS, NO_GROUPS, PeerLog, unmappedSu
 import type { Address, Deadline, HttpLimits, Io, TlsServer } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
 import { registryErrorResponse, type RegistryServices } from "../registry/mod.ts";
-import type { AdminDependencies } from "./context.ts";
-import type { FactCollector } from "../diagnosis/facts/fact_collector.ts";
-import { type App, forwardedHttp } from "../http/forwarding.ts";
-import type { Site } from "../http/callers/guard.ts";
-import { History } from "../diagnosis/history/history.ts";
-import { DiskSpace } from "../diagnosis/facts/disk_space.ts";
+import type { AdminDependencies, ForwardedDependencies } from "./context.ts";
+import { DiskSpace, type FactCollector } from "../diagnosis/mod.ts";
+import { type App, forwardedHttp, problem, type RequestEnv, RequestsInProgress } from "../http/mod.ts";
+import type { Site } from "../http/callers/mod.ts";
 import { LeadershipChanges } from "./metrics/leadership_changes.ts";
 import type { HttpService } from "./over_kafka.ts";
-import { problem } from "../http/problem.ts";
-import { type RequestEnv, RequestsInProgress } from "../http/requests_in_progress.ts";
 
-export { bucketSummary } from "../bucket/summary.ts";
-export { cleanupDefaultsOf } from "../diagnosis/findings/rules.ts";
-export { setAsideFacts, setAsideFindings } from "../diagnosis/findings/set_aside.ts";
-export type { Finding } from "../diagnosis/doctor/mod.ts";
-export { FactCollector } from "../diagnosis/facts/fact_collector.ts";
-export type { CertificateFacts } from "../diagnosis/facts/facts.ts";
 export type * as Responses from "./v1/responses.ts";
 export { adminRequestHandler } from "./over_kafka.ts";
-export { History, type ProcessMeter };
+export type { ProcessMeter };
 
 const CONNECTIONS_MAX = 1_000;
 /** Maximum share of the file descriptors for HTTP connections. A node that cannot open a file must stop (HAZARDS X1). */
@@ -41,8 +31,8 @@ function limitsOf({ net }: Io, memoryBytes: number): HttpLimits {
 }
 
 /** Returns the handler for the HTTP requests that other nodes forward to this one. It also works if this node has no HTTP listener. */
-export const forwardedHttpHandler = (history: History, parts: Pick<AdminDependencies, "logs" | "bucket">) =>
-  forwardedHttp(async () => (await import("./v1/app.ts")).forwardedApp(history, parts));
+export const forwardedHttpHandler = (parts: ForwardedDependencies) =>
+  forwardedHttp(async () => (await import("./v1/app.ts")).forwardedApp(parts));
 
 export interface AdminNode extends HttpService {
   readonly address: Address;
@@ -166,10 +156,7 @@ async function listen(
   };
 }
 
-/**
- * Loads all routes now instead of on first use. Simulation tests need this, because a dynamic import is real I/O and would never finish in
- * simulated time.
- */
+/** Loads the applications now instead of on first use. */
 export async function loadAdmin(): Promise<void> {
   await Promise.all([import("./app.ts"), import("./v1/app.ts"), import("../registry/http/app.ts")]);
 }

@@ -4,7 +4,7 @@
  */
 import { type AnyHandler, type Caller, checkedByHandler, handler } from "../broker/mod.ts";
 import { AdminRequest, errorCode, type KafkaErrorName } from "../protocol/mod.ts";
-import { jsonHeaders } from "../http/forwarding.ts";
+import { jsonHeaders } from "../http/mod.ts";
 
 export interface HttpService {
   /** Answers a request that has arrived on a Kafka connection. */

@@ -5,6 +5,7 @@
 import type { BufferRef } from "../io/buffers.ts";
 import type { Deadline } from "../io/deadline.ts";
 import type { KafkaErrorName } from "../protocol/errors.ts";
+import type { Uuid } from "../protocol/ids.ts";
 import type { Api } from "../protocol/schema/mod.ts";
 import type { Refusal } from "../state/mod.ts";
 import type { ConnectionInfo, NO_REPLY } from "./call.ts";
@@ -73,6 +74,8 @@ export interface Handler<Request, Response> {
   expectsNoReply?(request: Request): boolean;
   /** Returns the time limit for a request in milliseconds, usually based on a timeout in the request. Default: `request.timeout.ms`. */
   budgetMs?(request: Request): number;
+  /** Returns the partitions of a request, if the handler asks their leaders itself instead of having the request forwarded. */
+  partitionsOf?(request: Request, services: Services): readonly { readonly topicId: Uuid; readonly partition: number }[];
   handle(request: Request, context: RequestContext): Outcome<NoInfer<Response>>;
   /**
    * Returns the response to send, in version 0, if the request's version is unsupported. Only ApiVersions implements this (KIP-511). For

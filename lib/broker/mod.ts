@@ -2,10 +2,10 @@
 export { auditChange, auditDenial } from "./security/access/audit.ts";
 export { Authorizer } from "./security/access/authorizer.ts";
 export { guarded } from "./security/access/guard.ts";
-export { checkedByHandler } from "./security/access/rules.ts";
+export { asSubscriber, checkedByHandler, denial, maySee, onGroup, perItem, topicDenial, whole } from "./security/access/rules.ts";
 export { AdvertisedCheck } from "./metadata/advertised_check.ts";
 export { ANONYMOUS, type Call, type Caller, clientOf, EMBEDDING_CALLER, NO_ADDRESS, NODE_CALLER } from "./call.ts";
-export { isUnexpected, kafkaErrorOf } from "./error_mapping.ts";
+export { groupWriteError, isUnexpected, kafkaErrorOf, shareFetchError } from "./error_mapping.ts";
 export type { ConnectionState } from "./connections/connection.ts";
 export { deleteRecordsBefore } from "./operations/delete_records.ts";
 export { describeDisk } from "./operations/describe_disk.ts";
@@ -20,9 +20,9 @@ export { IncomingRequests } from "./forwarding/incoming.ts";
 export { NodeRequests } from "./forwarding/node_requests.ts";
 export { OutgoingRequests } from "./forwarding/outgoing.ts";
 export { remoteMarkers } from "./forwarding/remote_markers.ts";
-export { HANDLERS } from "./handlers/mod.ts";
+export { HANDLERS, handlersWith } from "./handlers/mod.ts";
 export { OWN_HANDLERS } from "./transfer/mod.ts";
-export { confirmLeadership, leadershipOf } from "./operations/leadership.ts";
+export { confirmLeadership, type Leadership, leadershipOf } from "./operations/leadership.ts";
 export { leaderOf, ledPartition, type PartitionName } from "./operations/led_partition.ts";
 export { type BrokerLimits, DEFAULT_LIMITS } from "./connections/limits.ts";
 export { KafkaServer, type KafkaServerOptions, type KafkaServerStats } from "./connections/listener.ts";
@@ -37,7 +37,7 @@ export * from "./operations/offset_lookup.ts";
 export * from "./operations/lag.ts";
 export { type ReadBatch, readBatches, readWithTransactions, type TransactionOutcome } from "./operations/read_batches.ts";
 export { writeBatch, type Written } from "./operations/write_batch.ts";
-export { type AnyHandler, handler, NO_REPLY } from "./handler.ts";
+export { type AnyHandler, ELEMENT_BYTES, handler, NO_REPLY, type RequestContext } from "./handler.ts";
 export { inProcess } from "./in_process.ts";
 export { settingsOf } from "./operations/settings_of.ts";
 export type { Services } from "./services.ts";
@@ -50,7 +50,19 @@ export { Quotas } from "./security/quotas/quotas.ts";
 export { Throttle } from "./security/quotas/throttle.ts";
 export { topicChanges } from "./operations/topics.ts";
 export { Traffic } from "./traffic.ts";
-export { Shares } from "../queues/share_groups.ts";
-export { callUntil, nodeOperation } from "./forwarding/node_operation.ts";
-export { ShareSessions } from "../queues/sessions.ts";
-export type * from "../queues/types.ts";
+export {
+  callUntil,
+  type NodeOperation,
+  nodeOperation,
+  type OperationCall,
+  type Outcome,
+  outcome,
+  SUCCESS,
+} from "./forwarding/node_operation.ts";
+export { fewRepeats } from "./duplicates.ts";
+export { firstBatchBytes } from "./fetch/fetch_read.ts";
+export { currentLeader, leaderEndpoints, type LeaderHint } from "./metadata/leader_hints.ts";
+export { localGroup, type ShownGroup } from "./operations/group_members.ts";
+export { missingGroup } from "./operations/missing_group.ts";
+export { authorizedOperations } from "./security/access/authorized_operations.ts";
+export { transferOutcome } from "./transfer/records.ts";

@@ -21,8 +21,6 @@ import type { StoppedBrokers } from "./metadata/stopped_brokers.ts";
 import type { RecordCheck } from "./produce/types.ts";
 import type { TransactionPartitions } from "./produce/transaction_partitions.ts";
 import type { Quotas } from "./security/quotas/quotas.ts";
-import type { ShareSessions } from "../queues/sessions.ts";
-import type { ShareGroups } from "../queues/types.ts";
 import type { Traffic } from "./traffic.ts";
 
 export interface Services {
@@ -41,8 +39,6 @@ export interface Services {
   readonly partitions: Partitions;
   readonly storage: Storage;
   readonly groups: GroupCoordinator;
-  readonly shares: ShareGroups;
-  readonly shareSessions: ShareSessions;
   readonly transactions: TransactionCoordinator;
   readonly transactionPartitions: TransactionPartitions;
   readonly markers: MarkerWriter;

@@ -5,3 +5,4 @@ export { NodeBucket } from "./node_bucket.ts";
 export { readCatalog, readContents, verifyBucket } from "./objects/inspect.ts";
 export type * from "./types.ts";
 export { CLOCK_ERROR_MS } from "./upload/wrong_clock.ts";
+export { bucketSummary } from "./summary.ts";

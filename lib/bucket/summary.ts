@@ -1,5 +1,5 @@
 /** Summarizes the contents of a bucket for the HTTP API and the command line. The size does not grow with the number of partitions. Pure. */
-import type { BucketContents, Deletion } from "./mod.ts";
+import type { BucketContents, Deletion } from "./types.ts";
 
 export interface Selection {
   readonly isWanted: (topic: string) => boolean;

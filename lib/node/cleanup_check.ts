@@ -2,7 +2,7 @@
  * Checks the defaults for retention and compaction with which a node starts. A forgotten flag changes them for existing topics, and a start
  * cannot ask for a confirmation. Source: docs/decisions/68_confirmations.md.
  */
-import { cleanupDefaultsOf, type FactCollector } from "../admin/mod.ts";
+import { cleanupDefaultsOf, type FactCollector } from "../diagnosis/mod.ts";
 import type { Services } from "../broker/mod.ts";
 import type { NodeBucket } from "../bucket/mod.ts";
 import { cleanupDefaults, effectiveSettings, lossOfSettings } from "../config/mod.ts";

@@ -1,6 +1,7 @@
 /** A whole node: builds the other modules, starts and stops them, and repairs or rescues its data directory. */
 export { CLEANUP_WARNING } from "./cleanup_check.ts";
 export { NotController } from "./cluster.ts";
+export { loadRoutes } from "./features.ts";
 export { planRescue, rescue, type RescuePlan } from "./rescue.ts";
 export { removalOf } from "./roster.ts";
 export { kafkaLimits, storageSettings } from "./settings.ts";

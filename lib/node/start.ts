@@ -2,16 +2,8 @@
  * The composition root. Builds the modules from settings and an `Io`, starts them in order and stops them in reverse order. All other logic
  * belongs in the modules.
  */
-import {
-  type AdminNode,
-  adminRequestHandler,
-  FactCollector,
-  forwardedHttpHandler,
-  History,
-  openAdmin,
-  openRegistry,
-  type ProcessMeter,
-} from "../admin/mod.ts";
+import { FactCollector, History } from "../diagnosis/mod.ts";
+import { type AdminNode, adminRequestHandler, forwardedHttpHandler, openAdmin, openRegistry, type ProcessMeter } from "../admin/mod.ts";
 import {
   AdvertisedCheck,
   Authorizer,
@@ -24,7 +16,7 @@ import {
   FetchSessions,
   Forwarding,
   guarded,
-  HANDLERS,
+  handlersWith,
   inProcess,
   KafkaServer,
   type KafkaServerStats,
@@ -36,8 +28,6 @@ import {
   Readiness,
   remoteMarkers,
   type Services,
-  Shares,
-  ShareSessions,
   StoppedBrokers,
   Traffic,
   TransactionPartitions,
@@ -81,7 +71,7 @@ import { coordinatorSettings, Groups, MarkerWriter, Transactions, transactionSet
 import { type Address, type Deadline, InvalidCredentials, type Io, MemoryBudget } from "../io/mod.ts";
 import { ClusterClock, type ClusterList } from "../peers/mod.ts";
 import { type NodeId, nodeId as toNodeId, type Uuid } from "../protocol/mod.ts";
-import { type RegistryServices, SchemaCheck, SchemaLog, SchemaParser, schemaTopic } from "../registry/mod.ts";
+import type { QueueServices } from "../queues/mod.ts";
 import { ReplicaSet, type SenderSettings, verifyPart } from "../replication/mod.ts";
 import { checkBucket, mayBeginTiering, openBucket, startBucket } from "./bucket.ts";
 import { checkCleanup } from "./cleanup_check.ts";
@@ -118,6 +108,7 @@ import {
 } from "../storage/mod.ts";
 import { refuseOldLevel, refuseOldLog } from "./old_level.ts";
 import { logOf, type LogRing } from "../telemetry/mod.ts";
+import { createFeatures, FEATURE_RULES } from "./features.ts";
 
 export interface NodeOptions {
   readonly io: Io;
@@ -166,7 +157,7 @@ export interface BootTopic {
 
 /** A node that is ready for clients. */
 export class RunningNode {
-  readonly services: RegistryServices;
+  readonly services: QueueServices;
   readonly listeners: readonly BoundListener[];
   /** Address of the HTTP admin API. Null if `admin.listener` is "none". */
   readonly adminAddress: Address | null;
@@ -242,7 +233,7 @@ async function start(options: NodeOptions, remedy: Remedy): Promise<RunningNode>
     const early: EarlyContext = { ...options, ...plan, attempt, memory, tls: new NodeTls(options.io, options.config) };
     await loadCertificates(early);
     const { io, createBucket } = await openBucket(early);
-    const facts = new FactCollector(early.io, early.settings);
+    const facts = new FactCollector(early.io, early.settings, FEATURE_RULES);
     const http = await openHttpListeners(early, facts);
     const context = await findIdentity({ ...early, io }, facts);
     const { storage, topicNames } = await openDataDirectory(context, remedy, facts);
@@ -252,7 +243,7 @@ async function start(options: NodeOptions, remedy: Remedy): Promise<RunningNode>
     const core = { storage, links, controller, replicas };
     const coordinators = startCoordinators(context, core);
     const broker = createBroker(context, core, coordinators, http, createBucket);
-    const { services, shares, forwarding, history, bucket } = broker;
+    const { services, features, forwarding, history, bucket } = broker;
     const { server, forwardingListeners } = createServer(context, broker, links);
     await checkBucket(attempt, bucket, controller, server);
     await attempt.unlessInterrupted(createFirstUser(context.io, controller, context.settings, attempt.deadline));
@@ -269,7 +260,7 @@ async function start(options: NodeOptions, remedy: Remedy): Promise<RunningNode>
       groups,
       transactions,
       services,
-      shares,
+      features,
       forwarding,
       membership,
       server,
@@ -521,8 +512,7 @@ function createBroker(
   createBucket: (services: Services) => NodeBucket | null,
 ) {
   const { io, nodeId, settings, config } = context;
-  const schemas = new SchemaLog(io, schemaTopic(() => services), context.memory.budgetOf("registry"));
-  const services: RegistryServices = {
+  const core: Omit<Services, "recordCheck"> = {
     io,
     nodeId,
     settings,
@@ -535,13 +525,6 @@ function createBroker(
     partitions: replicas,
     storage,
     ...coordinators,
-    get shares() {
-      return shares;
-    },
-    shareSessions: new ShareSessions(
-      { sessionsMax: settings.groupShareMaxShareSessions, bytesMax: context.memory.budgetOf("shareGroups") / 4 },
-      ({ groupId, memberId, used }) => shares.releaseAll(groupId, memberId, [...used.values()]),
-    ),
     transactionPartitions: new TransactionPartitions(nodeId, controller, coordinators.transactions, coordinators.nodeRequests),
     fetchSessions: new FetchSessions(io.clock, io.random("fetch-session"), fetchSessionLimits(settings, context.memory.limitBytes)),
     memory: context.memory,
@@ -551,22 +534,17 @@ function createBroker(
     stoppedBrokers: new StoppedBrokers(io.clock, controller),
     pendingFailovers: links === null ? null : new PendingFailovers(io, controller, links.raft),
     faults: context.faults ?? (settings.adminFaultsEnable ? new FaultSet() : undefined),
-    recordCheck: new SchemaCheck(io, settings, schemas),
-    schemas,
-    schemaParser: new SchemaParser(io, context.memory.budgetOf("registry")),
     execute: (...request) => execute(...request),
   };
-  const shares: Shares = new Shares(services);
-  context.attempt.onFailure(() => shares.close());
-  const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
-  const history = new History(services);
-  const bucket = createBucket(services);
+  const { services, features, history, bucket } = createFeatures(core, createBucket, context.attempt);
   replicas.remoteLogs = bucket?.remoteLogs ?? null;
-  const ofNodes = [...shares.handlers, ...bucket?.handlers ?? [], forwardedHttpHandler(history, { logs: context.logs ?? null, bucket })];
-  const served = [...HANDLERS, ...OWN_HANDLERS, adminRequestHandler(http)];
+  const forwarding = links === null ? null : new Forwarding(services, links.outgoing);
+  const served = handlersWith([...OWN_HANDLERS, ...features.flatMap(({ handlers = [] }) => handlers), adminRequestHandler(http)]);
+  const forwardedHttp = forwardedHttpHandler({ history, features, logs: context.logs ?? null, bucket });
+  const ofNodes = [...features.flatMap(({ nodeHandlers = [] }) => nodeHandlers), forwardedHttp];
   const handlers = guarded(forwarding?.wrap([...served, ...ofNodes]) ?? served, services.authorizer);
   const execute = inProcess(services, handlers);
-  return { services, shares, forwarding, handlers, history, bucket };
+  return { services, features, forwarding, handlers, history, bucket };
 }
 
 /** Creates the server for Kafka's protocol. It executes forwarded requests at once, but does not listen for clients yet. */
@@ -665,12 +643,13 @@ function startBalancer(services: Services): Balancer {
 function beginServing({ nodeId, logs = null, keepsHistory = true }: StartContext, parts: NodeParts & Core, facts: FactCollector): void {
   const { services, storage, links, server, listeners, admin, history, readiness } = parts;
   const certificates = () => parts.tls.certificates();
-  facts.started({ services, server, readiness, bucket: parts.bucket, listeners, certificates });
+  facts.started({ services, server, readiness, features: parts.features, listeners, certificates });
   // In a cluster, the HTTP API of another node may ask for the history.
   if (keepsHistory && (admin !== null || links !== null)) history.start(server);
   const needs: Parameters<AdminNode["serve"]>[0] = {
     services,
     history,
+    features: parts.features,
     balancer: parts.balancer,
     bucket: parts.bucket,
     isRemoved: () => links?.roster.isRemoved ?? false,

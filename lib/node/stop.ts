@@ -1,14 +1,16 @@
 /** Stops a node. Other nodes take over its partitions first, so that producers hardly notice. */
-import type { AdminNode, History } from "../admin/mod.ts";
-import type { Forwarding, KafkaServer, Readiness, Shares } from "../broker/mod.ts";
+import type { History } from "../diagnosis/mod.ts";
+import type { AdminNode } from "../admin/mod.ts";
+import type { Forwarding, KafkaServer, Readiness } from "../broker/mod.ts";
 import type { NodeBucket } from "../bucket/mod.ts";
 import type { Listener } from "../config/mod.ts";
 import type { Balancer, Membership, NodeController } from "../controller/mod.ts";
 import type { Groups, Transactions } from "../coordinator/mod.ts";
+import type { Feature } from "../feature.ts";
 import { type Address, type Deadline, narrow } from "../io/mod.ts";
+import type { QueueServices } from "../queues/mod.ts";
 import type { ClusterLinks } from "./cluster.ts";
 import { toNumberOrInfinity } from "../protocol/mod.ts";
-import type { RegistryServices } from "../registry/mod.ts";
 import type { ReplicaSet } from "../replication/mod.ts";
 import type { Storage } from "../storage/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
@@ -20,7 +22,7 @@ export interface BoundListener extends Listener {
 
 /** The modules of a running node. */
 export interface NodeParts {
-  readonly services: RegistryServices;
+  readonly services: QueueServices;
   readonly storage: Storage;
   readonly controller: NodeController;
   /** Null for a single node. */
@@ -35,11 +37,11 @@ export interface NodeParts {
   readonly listeners: readonly BoundListener[];
   readonly admin: AdminNode | null;
   readonly registry: AdminNode | null;
-  readonly history: History;
+  readonly history: History<QueueServices>;
   readonly balancer: Balancer;
   readonly bucket: NodeBucket | null;
   readonly readiness: Readiness;
-  readonly shares: Shares;
+  readonly features: readonly Feature[];
   readonly tls: NodeTls;
 }
 
@@ -62,15 +64,13 @@ const COPY_FRACTION = 0.6;
 const HTTP_LINGER_MS = 500;
 /** Fraction of the remaining time that may be spent draining connections. The rest is reserved for the final disk writes. */
 const DRAIN_FRACTION = 0.5;
-/** Fraction of the remaining time in which the only broker may copy its latest changes to the bucket. */
-const BUCKET_FRACTION = 0.5;
 
 const log = logOf("node");
 
 /** Stops a node. Drops requests that are not complete after `budgetMs`. */
 export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void> {
   const { services, storage, controller, links, membership, replicas, admin, readiness } = parts;
-  const { clock, deadlines, timers } = services.io;
+  const { deadlines, timers } = services.io;
   readiness.phase = "draining";
   parts.history.stop();
   parts.balancer.close();
@@ -81,8 +81,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   links?.stalls.close();
   const steps = [
     () => drain(parts, deadline),
-    () => parts.shares.close(),
-    () => parts.bucket?.stop(narrow(deadline, "stop.bucket", clock.mono(), (deadline.at - clock.mono()) * BUCKET_FRACTION)),
+    ...parts.features.map((feature) => () => feature.close?.(deadline)),
     () => admin?.close(),
     () => parts.registry?.close(),
     () => parts.tls.close(),
@@ -112,7 +111,7 @@ async function drain(parts: NodeParts, deadline: Deadline): Promise<void> {
   // HTTP requests come first, because they need this node's partitions and coordinators. If the leader changed during an HTTP produce
   // request, its outcome would be unknown.
   const drainHttp = (until: Deadline) => Promise.all([admin?.drain(until), registry?.drain(until)]);
-  parts.shares.release();
+  for (const feature of parts.features) feature.release?.();
   await drainHttp(narrow(deadline, "stop.http", clock.mono(), (deadline.at - clock.mono()) * HTTP_FRACTION));
   links?.raft.reportProgress();
   if (links !== null) {

@@ -1,5 +1,5 @@
 /** The keys and certificates of a node's listeners. Loads them, logs their reloads, and knows when they expire. */
-import type { CertificateFacts } from "../admin/mod.ts";
+import type { CertificateFacts } from "../diagnosis/mod.ts";
 import { ANONYMOUS, type ListenerTls } from "../broker/mod.ts";
 import {
   ADMIN_LISTENER,

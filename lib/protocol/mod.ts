@@ -2,7 +2,6 @@
 export * from "./acls.ts";
 export * from "./envelope.ts";
 export * from "./errors.ts";
-export * from "../search/filter/mod.ts";
 export * from "./frame.ts";
 export * from "./frame_splitter.ts";
 export * from "./group_offsets.ts";
@@ -19,4 +18,4 @@ export * from "./schema/mod.ts";
 export * from "./topics.ts";
 export * from "./transaction_states.ts";
 export * from "./wire/mod.ts";
-export { expandedLength, foldsTooMuch } from "./regex_cost.ts";
+export { expandedLength, foldsTooMuch, WIDE_RANGES_MAX } from "./regex_cost.ts";

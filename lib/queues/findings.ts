@@ -1,10 +1,22 @@
 /** The facts and the findings about share groups. */
-import type { Services } from "../broker/mod.ts";
+import { type FeatureRules, type Finding, fix, type Sample, sampleOf, sampleText, wordOf } from "../diagnosis/mod.ts";
 import { localQueueIds } from "./lag.ts";
-import { type QueueFacts, sampleOf } from "../diagnosis/facts/facts.ts";
-import { type Finding, fix, sampleText, wordOf } from "../diagnosis/findings/finding.ts";
+import type { QueueServices } from "./services.ts";
 
-export function queueFacts(services: Services): QueueFacts {
+type QueueProblems = Sample<{ readonly groupId: string; readonly cause: string }>;
+
+export interface QueueFacts {
+  /** Among the share groups that this node coordinates. */
+  readonly unusableDeadLetterTopics: QueueProblems;
+  /** Among the partitions that this node leads, like the next one. */
+  readonly failingDeadLetters: QueueProblems;
+  /** The cause is the name of a partition in which too many records wait. */
+  readonly fullPartitions: QueueProblems;
+}
+
+export const queueRules: FeatureRules<{ readonly queues: QueueFacts }> = { ofBroker: queueFindings };
+
+export function queueFacts(services: QueueServices): QueueFacts {
   const { shares } = services;
   const { blocked, full } = shares.stats();
   const isUsable = (groupId: string) => shares.deadLetterTopicOf(groupId).ok;
@@ -21,7 +33,7 @@ export function queueFacts(services: Services): QueueFacts {
   };
 }
 
-export function* queueFindings({ id, queues }: { readonly id: number; readonly queues: QueueFacts }): Iterable<Finding> {
+function* queueFindings({ id, queues }: { readonly id: number; readonly queues: QueueFacts }): Iterable<Finding> {
   const { unusableDeadLetterTopics, failingDeadLetters, fullPartitions } = queues;
   for (const { count, examples } of [unusableDeadLetterTopics, failingDeadLetters].filter(({ count }) => count > 0)) {
     const { groupId, cause } = examples[0]!;

@@ -1,9 +1,9 @@
 /** Counts the unfinished records and the dead letters of share groups. Runs on their coordinator. Source: docs/decisions/84_share_groups.md. */
-import { EARLIEST, LATEST, leaderOffsets, NODE_CALLER, type PartitionName, type Services } from "../broker/mod.ts";
+import { EARLIEST, LATEST, leaderOffsets, NODE_CALLER, type PartitionName } from "../broker/mod.ts";
 import type { Deadline } from "../io/mod.ts";
 import type { Result } from "../state/mod.ts";
 import { type Backlog, DeliveryWindow, type StoredWindow, windowAt } from "../state/share/mod.ts";
-import type { LagSources } from "../diagnosis/lag/positions.ts";
+import type { QueueServices, QueueSources } from "./services.ts";
 
 export interface QueuePartition extends PartitionName {
   readonly window: StoredWindow;
@@ -23,7 +23,7 @@ export interface QueueState {
 const CONCURRENT_GROUPS = 16;
 
 /** Returns null if there is no such share group. The ages are not filled in. */
-export async function queueState(services: Services, groupId: string, deadline: Deadline): Promise<Result<QueueState | null>> {
+export async function queueState(services: QueueServices, groupId: string, deadline: Deadline): Promise<Result<QueueState | null>> {
   const { shares, controller } = services;
   const progress = await shares.progress(groupId, deadline);
   if (!progress.ok) return progress;
@@ -49,7 +49,7 @@ export async function queueState(services: Services, groupId: string, deadline: 
 }
 
 /** Returns the states of several groups with their ages. Omits a group that has left this node, or for which there was no time. */
-export async function queueStates(sources: LagSources, ids: readonly string[], readsMax: number, deadline: Deadline) {
+export async function queueStates(sources: QueueSources, ids: readonly string[], readsMax: number, deadline: Deadline) {
   const { services } = sources;
   const states = new Map<string, QueueState>();
   const left = ids.values();
@@ -64,7 +64,7 @@ export async function queueStates(sources: LagSources, ids: readonly string[], r
   return states;
 }
 
-export async function addAges({ recordTimes }: LagSources, partitions: readonly QueuePartition[], readsMax: number, deadline: Deadline) {
+export async function addAges({ recordTimes }: QueueSources, partitions: readonly QueuePartition[], readsMax: number, deadline: Deadline) {
   const behind = partitions.filter(({ backlog }) => backlog !== null && backlog.oldestOffset >= 0);
   const ranges = behind.map(({ topic, partition, window, backlog }) => {
     const from = backlog!.oldestOffset;
@@ -90,11 +90,11 @@ export const figuresOf = (rows: readonly QueuePartition[]) => ({
 });
 
 /** Returns the ids of the share groups that this node coordinates. */
-export const localQueueIds = ({ groups }: Services): string[] =>
+export const localQueueIds = ({ groups }: QueueServices): string[] =>
   groups.listLoaded().filter(({ type }) => type === "share").map(({ groupId }) => groupId);
 
 /** Returns the topics in which a share group has positions, without its dead-letter topic. */
-export function queueTopics({ groups, shares, controller }: Services, groupId: string): string[] {
+export function queueTopics({ groups, shares, controller }: QueueServices, groupId: string): string[] {
   const { deadLetterTopic } = shares.configOf(groupId);
   const topics = groups.shareProgress(groupId).progress?.topics ?? [];
   return topics.flatMap(({ topicId }) => controller.image.topicById(topicId)?.name ?? []).filter((name) => name !== deadLetterTopic);

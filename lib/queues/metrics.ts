@@ -1,15 +1,15 @@
 /** The metrics of share groups: the figures of those that this node coordinates, and the deliveries of the partitions that it leads. */
-import { METRICS as M } from "../telemetry/contract.ts";
+import type { METRICS } from "../telemetry/contract.ts";
 import type { Scrape } from "../telemetry/metrics.ts";
-import type { LagSources } from "../diagnosis/lag/positions.ts";
 import { figuresOf, localQueueIds, queueStates, unfinishedIn } from "./lag.ts";
+import type { QueueSources } from "./services.ts";
 
 /** Time limit for the figures of all queues. */
 const ANSWER_MS = 1_000;
 /** Number of records that one scrape reads to find their age. */
 const READS_MAX = 200;
 
-export async function queues(scrape: Scrape, sources: LagSources): Promise<void> {
+export async function addQueueMetrics(scrape: Scrape, M: typeof METRICS, sources: QueueSources): Promise<void> {
   const { services } = sources;
   const { openPartitions, counts, blocked, full } = services.shares.stats();
   for (const [event, count] of Object.entries(counts)) scrape.set(M.queueEvents, count, { event: event.replace("deadLettered", "dead") });

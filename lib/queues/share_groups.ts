@@ -5,26 +5,23 @@ import { kafkaError, type NodeId, nodeId, type Uuid } from "../protocol/mod.ts";
 import type { FencedWriter } from "../coordinator/mod.ts";
 import { featureLevel, refused, type Result, type TopicImage } from "../state/mod.ts";
 import { type Backlog, decodeWindow, DeliveryWindow, encodeWindow, type StoredWindow, windowBelow } from "../state/share/mod.ts";
-import type { AnyHandler } from "../broker/handler.ts";
-import type { Services } from "../broker/services.ts";
+import { type AnyHandler, callUntil, type OperationCall, type Outcome, type Services, SUCCESS } from "../broker/mod.ts";
 import { deadLetterTopic } from "./leader/dead_letters.ts";
 import { failed, type LeaderOperations, leaderOperations } from "./leader/leader_operations.ts";
-import { callUntil, keyOf, SUCCESS } from "../broker/forwarding/node_operation.ts";
+import {
+  type Acknowledge,
+  type InGroup,
+  keyOf,
+  type PartitionId,
+  type PartitionProgress,
+  type Receive,
+  type Received,
+  type ShareGroups,
+  type ShareStats,
+} from "./types.ts";
 import { PositionStore } from "./leader/position_store.ts";
 import { NOT_LEADER } from "./leader/share_partition.ts";
 import { SharePartitions } from "./leader/share_partitions.ts";
-import type {
-  Acknowledge,
-  InGroup,
-  Outcome,
-  PartitionId,
-  PartitionProgress,
-  Receive,
-  Received,
-  ShareCall,
-  ShareGroups,
-  ShareStats,
-} from "./types.ts";
 
 /** A waiting fetch tries partitions that have failed again after this time. */
 const RETRY_MS = 250;
@@ -85,7 +82,7 @@ export class Shares implements ShareGroups {
     return name === null ? { ok: true, value: null } : deadLetterTopic(this.#services, name);
   }
 
-  async receive(request: Receive, call: ShareCall): Promise<readonly Received[]> {
+  async receive(request: Receive, call: OperationCall): Promise<readonly Received[]> {
     const { clock } = this.#services.io;
     const until = Math.min(call.deadline.at, clock.mono() + request.waitMs);
     const leftMs = () => Math.max(0, Math.ceil(until - clock.mono()));
@@ -191,7 +188,7 @@ export class Shares implements ShareGroups {
   }
 
   /** Returns `rows`. If the client has left meanwhile, releases their records, which would otherwise wait until their locks expire. */
-  async #delivered(request: Receive, rows: readonly Received[], call: ShareCall): Promise<readonly Received[]> {
+  async #delivered(request: Receive, rows: readonly Received[], call: OperationCall): Promise<readonly Received[]> {
     if (!call.isGone) return rows;
     const releases = rows.filter(({ acquired }) => acquired.length > 0).map(({ topicId, partition, acquired }): Acknowledge => {
       const acknowledgements = acquired.map(({ firstOffset: first, lastOffset: last }) => ({ first, last, type: "undelivered" as const }));
@@ -202,7 +199,7 @@ export class Shares implements ShareGroups {
   }
 
   /** Waits until one of the leaders has records, but acquires none. */
-  async #wait(groupId: string, byLeader: ReadonlyMap<NodeId, readonly PartitionId[]>, waitMs: number, call: ShareCall): Promise<void> {
+  async #wait(groupId: string, byLeader: ReadonlyMap<NodeId, readonly PartitionId[]>, waitMs: number, call: OperationCall): Promise<void> {
     const { io } = this.#services;
     const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     const leaders = new Set<() => void>();
@@ -262,7 +259,7 @@ export class Shares implements ShareGroups {
 }
 
 /** Returns a call with an earlier deadline. */
-const within = (call: ShareCall, deadline: Deadline): ShareCall => ({
+const within = (call: OperationCall, deadline: Deadline): OperationCall => ({
   deadline,
   connection: call.connection,
   get isGone() {

@@ -1,32 +1,17 @@
 /** The operations of share groups. The Kafka handlers and the HTTP API use them. Source: docs/decisions/84_share_groups.md. */
+import type { OperationCall, Outcome } from "../broker/mod.ts";
 import type { ShareGroupConfig } from "../config/mod.ts";
-import type { BufferRef, Deadline } from "../io/mod.ts";
-import type { Chunks, KafkaErrorName, Uuid } from "../protocol/mod.ts";
+import type { Deadline } from "../io/mod.ts";
+import type { Chunks, Uuid } from "../protocol/mod.ts";
 import type { Result, TopicImage } from "../state/mod.ts";
 import type { Acknowledgement, AcquiredRange, Backlog, DeliveryCounts, StoredWindow } from "../state/share/mod.ts";
-
-/** The parts of a `RequestContext` that an operation needs. */
-export interface ShareCall {
-  readonly deadline: Deadline;
-  /** The memory of fetched records is limited for each such object. */
-  readonly connection: object;
-  /** True if the client has disconnected. */
-  readonly isGone: boolean;
-  /** Calls `fire` once when a wait must end, or at once if that has happened. */
-  whenInterrupted(fire: () => void): { cancel(): void };
-  /** Takes over the reference to the memory of returned records. */
-  holdUntilSent(bufferRef: BufferRef): void;
-}
 
 export interface PartitionId {
   readonly topicId: Uuid;
   readonly partition: number;
 }
 
-export interface Outcome {
-  readonly error: KafkaErrorName;
-  readonly message: string | null;
-}
+export const keyOf = ({ topicId, partition }: PartitionId): string => `${topicId}/${partition}`;
 
 export interface InGroup {
   readonly groupId: string;
@@ -101,7 +86,7 @@ export interface ShareGroups {
    * Acquires records, and waits up to `waitMs` for the first one. Creates the group and its positions if necessary.
    * @returns the partitions that have records or an error.
    */
-  receive(request: Receive, call: ShareCall): Promise<readonly Received[]>;
+  receive(request: Receive, call: OperationCall): Promise<readonly Received[]>;
   /**
    * Resolves when the acknowledgements are durable, with one outcome for each. INVALID_RECORD_STATE means that the member does not hold a
    * record, and nothing has changed. After other errors, the outcome is unknown.

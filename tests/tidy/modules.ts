@@ -24,8 +24,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: {},
     packages: {
       "@node-rs/crc32": "fast CRC-32C",
-      "re2js": "regular expressions in searches for records",
-      "@marcbachmann/cel-js": "filters in searches for records",
       "snappyjs": "snappy compression",
       "node:zlib": "gzip and zstd with a limit on their output",
       "node:crypto": "the hashes of SCRAM",
@@ -147,31 +145,99 @@ export const MODULES: Readonly<Record<string, Module>> = {
     types: { raft: "status for DescribeQuorum", peers: "connections for forwarded requests" },
     packages: { "re2js": "regular expressions of clients", "jose": "verifies the tokens of OAUTHBEARER", "oauth4webapi": "single sign-on" },
   },
+  // ── the basis of features ──
+  http: {
+    imports: {
+      broker: "logins, permissions, and requests to other nodes",
+      config: "addresses, and the settings that delete records",
+      io: "deadlines, timers",
+      protocol: "ids and error names",
+      state: "the metadata image",
+      telemetry: "logs",
+    },
+    types: { controller: "results of metadata changes", replication: "the partition of a request" },
+    packages: { "hono": "routes", "hono/*": "routes", "@hono/zod-openapi": "validation and the OpenAPI document" },
+  },
+  diagnosis: {
+    imports: {
+      broker: "reads the state of a node",
+      client: "probes advertised addresses",
+      config: "judges settings",
+      http: "its routes",
+      io: "deadlines, timers",
+      protocol: "ids, record batches",
+      state: "the metadata image",
+      telemetry: "logs",
+      version: "compares the versions of nodes",
+    },
+    types: { controller: "facts of other nodes", feature: "facts of features" },
+    packages: { "@hono/zod-openapi": "the schemas of its routes" },
+  },
+  feature: {
+    imports: {},
+    types: { broker: "handlers", http: "routes", io: "the deadline of a stop", telemetry: "metrics" },
+  },
   // ── features ──
   registry: {
     imports: {
       broker: "reads and writes `_schemas`, checks permissions and produced records",
       config: "limits for the batches that it checks",
       formats: "parses and compares schemas, decodes and encodes records",
+      http: "its routes",
       io: "deadlines, timers",
       protocol: "record batches and error names",
       state: "the metadata image, and the protection of `_schemas`",
       telemetry: "logs",
       version: "shows the version",
     },
-    packages: { "hono": "the type of a request", "@hono/zod-openapi": "validates request bodies" },
+    types: { feature: "implements it" },
+    packages: { "hono": "its REST API", "@hono/zod-openapi": "validates request bodies" },
+  },
+  search: {
+    imports: {
+      broker: "reads partitions",
+      formats: "decodes records",
+      http: "its routes",
+      io: "deadlines, timers",
+      protocol: "record batches",
+      registry: "the schemas of records",
+      state: "the metadata image",
+    },
+    types: { feature: "implements it", replication: "reads partitions" },
+    packages: { "@hono/zod-openapi": "the schemas of its routes", "@marcbachmann/cel-js": "filters", "re2js": "regular expressions" },
+  },
+  queues: {
+    imports: {
+      broker: "handlers, and requests to other nodes",
+      config: "the settings of groups",
+      controller: "errors of metadata changes",
+      diagnosis: "findings, and the age of records",
+      http: "its routes",
+      io: "deadlines, timers",
+      protocol: "messages and record batches",
+      registry: "decodes jobs and dead letters",
+      search: "reads records and shows them as JSON",
+      state: "runs the delivery windows",
+      storage: "the errors of reads",
+      telemetry: "logs and metrics",
+    },
+    types: { coordinator: "stores positions", feature: "implements it", replication: "reads partitions" },
+    packages: { "@hono/zod-openapi": "the schemas of its routes" },
   },
   bucket: {
     imports: {
       broker: "the services of a node, and requests to other nodes",
       config: "its settings, and those that delete records",
+      diagnosis: "findings",
+      http: "its routes",
       storage: "the errors of reads, and the search by timestamp",
       io: "the object store, deadlines, timers",
       protocol: "record batches and error names",
       state: "the metadata image, and the records of groups",
       telemetry: "logs",
     },
-    types: { controller: "creates restored topics", replication: "reads and fills partitions" },
+    types: { controller: "creates restored topics", feature: "implements it", replication: "reads and fills partitions" },
+    packages: { "@hono/zod-openapi": "the schemas of its routes" },
   },
   transfer: {
     imports: {
@@ -186,7 +252,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
   // ── entry points ──
   admin: {
     imports: {
-      client: "chooses the partition for a key, and probes advertised addresses",
+      client: "chooses the partition for a key",
+      http: "the routes of the core",
+      diagnosis: "mounts its routes, and shows the lag of groups",
+      bucket: "the routes of the cluster and of settings include it",
+      queues: "the routes of groups include queues",
+      search: "reads records and shows them as JSON",
       formats: "types and errors of schemas",
       registry: "serves its REST API, decodes and encodes records",
       broker: "the services that it shows and controls",
@@ -198,7 +269,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       version: "shows the version",
     },
     types: {
-      bucket: "its state and operations",
+      feature: "mounts the routes and metrics of features",
       controller: "metadata changes, facts of other nodes",
       coordinator: "groups",
       replication: "state of partitions",
@@ -212,7 +283,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
   cli: {
     imports: {
       node: "`serve` runs a broker",
-      admin: "`doctor` judges the advertised addresses as a node does",
+      diagnosis: "`doctor` judges the advertised addresses as a node does",
+      search: "filters records",
       config: "flags are settings",
       io: "the process and the real machine",
       storage: "exit code for a rejected data directory",
@@ -225,12 +297,13 @@ export const MODULES: Readonly<Record<string, Module>> = {
       protocol: "names of APIs, calculations with offsets",
       sim: "`sim` runs the simulator",
     },
+    types: { admin: "responses of the HTTP API" },
     packages: { "@std/cli/*": "parses flags" },
   },
   sim: {
     imports: {
       node: "runs whole brokers",
-      admin: "preloads the HTTP API, which brokers load on first use",
+      diagnosis: "checks findings",
       client: "workloads use the real client",
       transfer: "runs backups, restores and mirrors",
       bucket: "checks the content of the bucket",
@@ -246,6 +319,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       storage: "runs storage without a broker",
       telemetry: "log lines are part of the trace",
     },
+    types: { admin: "replaces the metrics of the process" },
   },
   // ── single files in lib ──
   version: { imports: {} },
@@ -258,11 +332,15 @@ export const MODULES: Readonly<Record<string, Module>> = {
         "config",
         "controller",
         "coordinator",
+        "diagnosis",
+        "feature",
         "io",
         "peers",
         "protocol",
+        "queues",
         "registry",
         "replication",
+        "search",
         "state",
         "storage",
         "telemetry",
@@ -293,15 +371,17 @@ export const MODULES: Readonly<Record<string, Module>> = {
   connect: { imports: { client: "creates clients", io: "the real machine" } },
 };
 
-/** Folders that are pure although their module is not, with the modules that they may import. */
+/** Folders that are pure although their module is not, with the modules and packages that they may import. */
 const PURE_FOLDERS: Readonly<Record<string, readonly string[]>> = {
   "lib/registry/state/": ["formats"],
+  "lib/search/filter/": ["protocol", "@marcbachmann/cel-js", "re2js"],
 };
 
 /** Files directly in `lib`, and the module that each belongs to. */
 const MODULE_OF_FILE: Readonly<Record<string, string>> = {
   "lib/embed.ts": "embed",
   "lib/connect.ts": "connect",
+  "lib/feature.ts": "feature",
   "lib/version.ts": "version",
 };
 
@@ -314,6 +394,8 @@ const OTHER_ENTRY_POINTS: Readonly<Record<string, string>> = {
   "lib/io/real/process.ts": "arguments, exit and memory of the process; only for entry points",
   "lib/io/real/console_page.ts": "the page of the web console; loaded on first use",
   "lib/io/real/microtasks.ts": "runs promise continuations; only for the simulator",
+  "lib/bucket/feature.ts": "a node without a bucket loads only this",
+  "lib/registry/http/app.ts": "the listener of the registry; loaded without the routes of /v1",
   "lib/telemetry/metrics.ts": "large, and therefore loaded on first use",
   "lib/telemetry/contract.ts": "loaded together with metrics.ts",
 };
@@ -342,7 +424,8 @@ function problemOfPurity(path: string, specifier: string): string | null {
   const [folder, modules] = Object.entries(PURE_FOLDERS).find(([folder]) => path.startsWith(folder)) ?? [];
   if (folder === undefined) return null;
   const target = specifier.startsWith(".") ? join(dirname(path), specifier) : "";
-  const isAllowed = target.startsWith(folder) || [...modules!, "base"].some((name) => target === `lib/${name}/mod.ts`);
+  const isAllowed = target.startsWith(folder) ||
+    [...modules!, "base"].some((name) => target === `lib/${name}/mod.ts` || specifier === name);
   return isAllowed ? null : `${folder} is pure: it may import only its own files and ${modules!.join(", ")}`;
 }
 

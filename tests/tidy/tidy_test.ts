@@ -104,7 +104,7 @@ describe("imports between modules", () => {
 
   test("lead from features to the broker, never back", () => {
     expect(violations("lib/registry/a.ts", 'import { a } from "../broker/mod.ts";')).toEqual([]);
-    for (const feature of ["formats", "registry", "transfer"]) {
+    for (const feature of ["bucket", "diagnosis", "formats", "http", "queues", "registry", "search", "transfer"]) {
       expect(violations("lib/broker/a.ts", `import type { a } from "../${feature}/mod.ts";`)).toHaveLength(1);
     }
     expect(violations("lib/registry/a.ts", 'import { a } from "../admin/mod.ts";')).toHaveLength(1);
@@ -363,6 +363,7 @@ describe("dependencies", () => {
 
 describe("handlers", () => {
   const files = lib.map(({ path }) => path).filter((path) => /^lib\/broker\/handlers\/(?!mod\.ts)/.test(path));
+  const ofQueues = lib.map(({ path }) => path).filter((path) => /^lib\/queues\/handlers\/(?!mod|requests|share_positions)/.test(path));
 
   test("are all listed in mod.ts, in order", () => {
     const table = (text: string) => rules.handlerTable(source("mod.ts", text), ["handlers/a_b.ts", "handlers/c.ts"]);
@@ -371,11 +372,12 @@ describe("handlers", () => {
     expect(table(`${imports}const HANDLERS = [\n  c,\n  aB,\n];`)).toHaveLength(1);
     expect(table(`${imports}const HANDLERS = [\n  aB,\n];`)).toHaveLength(1);
     expect(rules.handlerTable(lib.find(({ path }) => path === "lib/broker/handlers/mod.ts")!, files)).toEqual([]);
+    expect(rules.handlerTable(lib.find(({ path }) => path === "lib/queues/handlers/mod.ts")!, ofQueues)).toEqual([]);
   });
 
   test("all have tests", () => {
     expect(rules.handlerTests(["lib/broker/handlers/a.ts"], [source("tests/b_test.ts", "")])).toHaveLength(1);
     expect(rules.handlerTests(["lib/broker/handlers/a.ts"], [source("tests/a_test.ts", "")])).toEqual([]);
-    expect(rules.handlerTests(files, tests)).toEqual([]);
+    expect(rules.handlerTests([...files, ...ofQueues], tests)).toEqual([]);
   });
 });

@@ -12,12 +12,10 @@ import { VERSION } from "../../version.ts";
 import type { AdminContext } from "../context.ts";
 import { cluster } from "./cluster.ts";
 import { groupLag } from "./group_lag.ts";
-import { queues } from "../../queues/metrics.ts";
 
 /** Grace period after `transaction.max.timeout.ms` before an open transaction counts as late. The same as in Apache Kafka. */
 const LATE_AFTER_MS = 300_000;
 const STORAGE_STATES = ["ok", "stalled", "full", "failed"] as const;
-const BUCKET_STATES = ["copying", "restoring", "read-only", "fenced"] as const;
 
 export async function collect(context: AdminContext): Promise<Scrape> {
   const scrape = new Scrape();
@@ -29,8 +27,7 @@ export async function collect(context: AdminContext): Promise<Scrape> {
   await storage(scrape, context);
   topics(scrape, context);
   transactions(scrape, context);
-  bucket(scrape, context);
-  await Promise.all([groups(scrape, context), queues(scrape, context.history)]);
+  await Promise.all([groups(scrape, context), ...context.features.map((feature) => feature.addMetrics?.(scrape, M))]);
   for (const { op, exceeded, usedShare, shareSum } of context.services.io.deadlines.stats()) {
     scrape.set(M.deadlineExceeded, exceeded, { op });
     scrape.histogram(M.deadlineUsed, { bounds: FRACTION_BOUNDS, cumulative: usedShare, sum: shareSum }, { op });
@@ -147,22 +144,6 @@ async function storage(scrape: Scrape, { services: { storage, settings }, disk }
   if (space === null) return;
   scrape.set(M.diskFree, space.usableBytes, {});
   scrape.set(M.diskSize, space.totalBytes, {});
-}
-
-function bucket(scrape: Scrape, { bucket }: AdminContext): void {
-  if (bucket === null) return;
-  const { health, stats } = bucket;
-  for (const state of BUCKET_STATES) scrape.set(M.bucketState, health.state === state ? 1 : 0, { state: state.replace("-", "_") });
-  if (health.state !== "read-only") scrape.set(M.bucketAge, health.ageMs / 1000, {});
-  scrape.set(M.bucketLagLimit, health.lagMs / 1000, {});
-  scrape.set(M.bucketDamaged, health.damagedObjectCount, {});
-  scrape.set(M.bucketUnconfirmed, health.unconfirmedTopicCount, { reason: "restored" });
-  scrape.set(M.bucketUnconfirmed, health.lostTopicCount, { reason: "lost" });
-  scrape.set(M.bucketRequests, stats.requests, {});
-  scrape.set(M.bucketRequestFailures, stats.failedRequests, {});
-  scrape.set(M.bucketUploadedBytes, stats.uploadedBytes, {});
-  scrape.set(M.bucketDownloadedBytes, stats.downloadedBytes, {});
-  scrape.set(M.bucketCacheSize, bucket.remoteLogs.cachedBytes, {});
 }
 
 function topics(scrape: Scrape, { services: { partitions, settings } }: AdminContext): void {

@@ -6,35 +6,31 @@ import { DeadlineExceeded, type Io, stopIfBroken } from "../../io/mod.ts";
 import { RegistryError } from "../../registry/state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
-import type { AdminContext } from "../context.ts";
-import { Denied } from "../../http/callers/denial.ts";
-import { type App, REGISTRY_PREFIX } from "../../http/forwarding.ts";
-import type { History } from "../../diagnosis/history/history.ts";
-import { problem } from "../../http/problem.ts";
-import { forwardedRegistryApp } from "../../registry/http/app.ts";
-import { BodyRefused } from "../../http/request_body.ts";
-import type { RequestEnv } from "../../http/requests_in_progress.ts";
-import { docsPage } from "../../http/api/docs_page.ts";
-import { EventStreams } from "../../http/api/event_streams.ts";
-import { IdempotencyKeys } from "../../http/api/idempotency.ts";
-import { logStatesRoute } from "../../http/api/lookups/log_states.ts";
-import { Missing } from "../../http/api/missing.ts";
-import { Api } from "../../http/api/operation.ts";
-import { deadLetterRoutes } from "../../queues/http/dead_letter_routes.ts";
-import { deadLetterProblems, localQueues, queueRoutes } from "../../queues/http/queue_routes.ts";
-import { workerRoutes } from "../../queues/http/worker_routes.ts";
+import type { AdminContext, ForwardedDependencies } from "../context.ts";
+import { Denied } from "../../http/callers/mod.ts";
+import { type App, BodyRefused, problem } from "../../http/mod.ts";
+import {
+  Api,
+  docsPage,
+  EventStreams,
+  IdempotencyKeys,
+  kafkaProblem,
+  kafkaProblemReply,
+  logStatesRoute,
+  Missing,
+  Refused,
+  shortWait,
+} from "../../http/api/mod.ts";
 import { aclRoutes } from "./security/acls.ts";
 import { callerRoutes, peerSessionRoutes } from "./security/caller.ts";
 import { balanceRoutes, removalRoutes } from "./moves/balance.ts";
-import { bucketRoutes } from "../../bucket/http/mod.ts";
 import { clusterRoutes } from "./cluster/cluster.ts";
 import { configRoutes } from "./configs.ts";
-import { diagnosisRoutes } from "../../diagnosis/http/diagnosis.ts";
+import { diagnosisRoutes, historyRoutes } from "../../diagnosis/http/mod.ts";
 import { faultParts, faultRoutes, FAULTS_TAG } from "./node/faults.ts";
-import { groupHistories, groupLagRoutes, groupLags } from "./groups/group_lags.ts";
+import { groupLagRoutes, troubledGroups } from "./groups/group_lags.ts";
 import { groupRoutes } from "./groups/groups.ts";
-import { hangingTransactionRoutes, openTransactions } from "./transactions/hanging_transactions.ts";
-import { historyRoutes, nodeReports, topicThroughputs } from "../../diagnosis/http/history.ts";
+import { hangingTransactionRoutes } from "./transactions/hanging_transactions.ts";
 import { leaderRoutes } from "./cluster/leaders.ts";
 import { logRoutes } from "./node/logs.ts";
 import { moveRoutes } from "./moves/moves.ts";
@@ -43,16 +39,12 @@ import { partitionRoutes } from "./topics/partitions.ts";
 import { quotaRoutes } from "./security/quotas.ts";
 import { quorumRoutes } from "./cluster/quorum.ts";
 import { recordRoutes } from "./records/records.ts";
-import { scanRoute, searchRoutes } from "../../search/http/routes.ts";
 import { setAsideParts, setAsideRoutes } from "./cluster/set_aside.ts";
-import { registrationRoutes, subjectRoutes } from "../../registry/http/subjects.ts";
 import { topicRoutes } from "./topics/topics.ts";
 import { transactionRoutes } from "./transactions/transactions.ts";
 import { upgradeRoutes } from "./cluster/upgrade.ts";
 import { userRoutes } from "./security/users.ts";
-import { shortWait } from "../../http/api/short_wait.ts";
 import { verificationRoutes } from "./cluster/verification.ts";
-import { kafkaProblem, kafkaProblemReply, Refused } from "../../http/api/status.ts";
 
 const ABOUT = {
   openapi: "3.1.0",
@@ -91,31 +83,24 @@ const LOGINS = {
   token: { type: "http", scheme: "bearer", bearerFormat: "JWT", description: "A token, as for SASL OAUTHBEARER" },
 } as const;
 
-export function v1App(context: AdminContext): App {
-  const api = apiOf(context.services);
+export async function v1App(context: AdminContext): Promise<App> {
+  const api = apiOf(context.services, false);
   clusterRoutes(api, context);
   quorumRoutes(api, context.services);
   upgradeRoutes(api, context);
   balanceRoutes(api, context);
   removalRoutes(api, context.services);
-  diagnosisRoutes(api, context);
+  diagnosisRoutes(api, context.facts, (call) => troubledGroups(context.history, call));
   verificationRoutes(api, context);
   setAsideRoutes(api, context.history);
-  bucketRoutes(api, context);
   leaderRoutes(api, context);
   logRoutes(api, context);
   topicRoutes(api, context.services);
   moveRoutes(api, context.services);
   partitionRoutes(api, context.services);
   recordRoutes(api, context.services);
-  searchRoutes(api, context.services);
-  subjectRoutes(api, context.services);
-  registrationRoutes(api, context.services);
   groupRoutes(api, context.history);
   groupLagRoutes(api, context.history);
-  queueRoutes(api, context.history);
-  workerRoutes(api, context.services);
-  deadLetterRoutes(api, context.services);
   hangingTransactionRoutes(api, context.history);
   historyRoutes(api, context.history);
   transactionRoutes(api, context.services);
@@ -126,6 +111,7 @@ export function v1App(context: AdminContext): App {
   quotaRoutes(api, context.services);
   nodeRoutes(api, context);
   faultRoutes(api, context.history);
+  for (const feature of context.features) await feature.addRoutes(api);
 
   const { app } = api;
   for (const [name, scheme] of Object.entries(LOGINS)) app.openAPIRegistry.registerComponent("securitySchemes", name, scheme);
@@ -146,34 +132,27 @@ export function v1App(context: AdminContext): App {
 }
 
 /** Returns the operations that other nodes may forward to this one. */
-export function forwardedApp(history: History, { logs, bucket }: Pick<AdminContext, "logs" | "bucket">): App {
+export async function forwardedApp({ history, features, logs, bucket }: ForwardedDependencies): Promise<App> {
   const { services } = history;
-  const api = apiOf(services);
-  for (const add of [partitionRoutes, recordRoutes, scanRoute, transactionRoutes, deadLetterRoutes]) add(api, services);
+  const api = apiOf(services, true);
+  for (const add of [partitionRoutes, recordRoutes, transactionRoutes]) add(api, services);
+  for (const add of [groupRoutes, groupLagRoutes, hangingTransactionRoutes, historyRoutes, faultParts, setAsideParts]) add(api, history);
   configRoutes(api, { services, bucket });
-  logStatesRoute(api.app, services);
-  groupRoutes(api, history);
-  groupLagRoutes(api, history);
-  queueRoutes(api, history);
-  for (const query of [nodeReports, topicThroughputs, groupLags, localQueues, deadLetterProblems, groupHistories, openTransactions]) {
-    query.serve(api, history);
-  }
   logRoutes(api, { services, logs });
-  faultParts(api, history);
-  setAsideParts(api, history);
+  logStatesRoute(api.app, services);
   peerSessionRoutes(api.app, services);
-  const registry = forwardedRegistryApp(services);
-  api.app.all(`${REGISTRY_PREFIX}/*`, ({ req, env }) => registry.fetch(req.raw, env as RequestEnv));
+  for (const feature of features) await feature.addRoutes(api);
   return api.app;
 }
 
 /** Returns an API without operations, which converts exceptions to problems. */
-function apiOf(services: Services): Api {
+function apiOf(services: Services, isForwarded: boolean): Api {
   const { io } = services;
   return new Api({
     deadlines: io.deadlines,
     services,
     authorizer: services.authorizer,
+    isForwarded,
     isReadOnly: services.settings.adminReadOnly,
     defaultTimeoutMs: () => services.settings.requestTimeoutMs,
     idempotencyKeys: new IdempotencyKeys(io.clock),

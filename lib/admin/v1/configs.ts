@@ -1,17 +1,34 @@
 /** Operations that list and change the settings of topics, brokers and groups. The `config` module defines the settings. */
 import { z } from "@hono/zod-openapi";
 import { type Call, type Services, settingsOf } from "../../broker/mod.ts";
+import { undoableIn } from "../../bucket/http/mod.ts";
 import { CONFIG_SOURCE_CODES, CONFIG_TYPE_CODES, type ConfigRow, hasEffect, isDefault } from "../../config/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import type { ConfigOperation } from "../../state/mod.ts";
 import type { AdminContext } from "../context.ts";
-import { onCluster, onGroup, onTopic } from "../../http/api/access.ts";
-import { lossOfSettingsChange } from "../../http/api/losses/settings.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { nextCursor, pageByText, pageQuery } from "../../http/api/paging.ts";
-import { booleanParam, brokerParam, field, flag, groupId, text, topicName, validateOnly } from "../../http/api/params.ts";
-import { OnOtherNode, Refused } from "../../http/api/status.ts";
-import { brokerWithId, givenConfigs, topicNamed } from "../../http/api/lookups/topic_schemas.ts";
+import {
+  type Api,
+  booleanParam,
+  brokerParam,
+  brokerWithId,
+  field,
+  flag,
+  givenConfigs,
+  groupId,
+  lossOfSettingsChange,
+  nextCursor,
+  onCluster,
+  onGroup,
+  OnOtherNode,
+  onTopic,
+  pageByText,
+  pageQuery,
+  Refused,
+  text,
+  topicName,
+  topicNamed,
+  validateOnly,
+} from "../../http/api/mod.ts";
 
 const tag = "configs";
 
@@ -264,11 +281,17 @@ async function execute({ controller }: Services, resource: Resource, body: z.out
   return operations;
 }
 
-async function lossOf(context: Parts, resource: Resource, body: z.output<typeof ConfigChange>, call: Call): Promise<string | null> {
+async function lossOf(
+  { services, bucket }: Parts,
+  resource: Resource,
+  body: z.output<typeof ConfigChange>,
+  call: Call,
+): Promise<string | null> {
   if (resource.type === "group") return null;
-  const all = await execute(context.services, resource, { ...body, validateOnly: true }, call.deadline);
+  const all = await execute(services, resource, { ...body, validateOnly: true }, call.deadline);
   const operations = all.filter(({ name }) => hasEffect(resource.type, name));
-  return await lossOfSettingsChange(context, { type: resource.type, name: resource.name, operations }, call);
+  const undoable = bucket && (() => undoableIn(services, bucket, call));
+  return await lossOfSettingsChange(services, { type: resource.type, name: resource.name, operations }, call, undoable);
 }
 
 async function changed(

@@ -3,20 +3,9 @@
  * It executes requests for its own partitions and groups itself, and forwards all others to their leaders
  * (docs/decisions/23_forwarding.md).
  */
-import {
-  Fetch,
-  type NodeId,
-  nodeId,
-  OFFSETS_TOPIC,
-  Produce,
-  ShareFetch,
-  type ShareFetchRequest,
-  TRANSACTIONS_TOPIC,
-  ZERO_UUID,
-} from "../../protocol/mod.ts";
+import { Fetch, type NodeId, nodeId, OFFSETS_TOPIC, Produce, TRANSACTIONS_TOPIC, ZERO_UUID } from "../../protocol/mod.ts";
 import { isBehindLoadBalancer } from "../metadata/endpoints.ts";
 import { type AnyHandler, NO_REPLY, type RequestContext } from "../handler.ts";
-import { namedPartitions } from "../../queues/handlers/share_fetch.ts";
 import type { Services } from "../services.ts";
 import { forwardFetch } from "./fetch.ts";
 import type { OutgoingRequests } from "./outgoing.ts";
@@ -43,7 +32,7 @@ export class Forwarding {
   /** Returns the handlers with forwarding added. Handlers of APIs that any node can execute stay unchanged. */
   wrap(handlers: readonly AnyHandler[]): readonly AnyHandler[] {
     return handlers.map((handler) => {
-      if (handler.api.key === ShareFetch.key) return this.#sendingElsewhere(handler);
+      if (handler.partitionsOf !== undefined) return this.#sendingElsewhere(handler);
       const split = splitOf(handler.api.key);
       if (split === null) return handler;
       const runner = new PartRunner(handler, split, this.#leaders, this.#outgoing);
@@ -67,11 +56,10 @@ export class Forwarding {
     return listeners.some((listener) => isBehindLoadBalancer(image, { listener, onlyBroker })) ? this.#leaders.cutOffNodes() : [];
   }
 
-  /** ShareFetch asks the leaders itself. Like Fetch, it closes the connection if only another node can reach one of them. */
+  /** Wraps a handler that asks the leaders itself. Like Fetch, it closes the connection if only another node can reach one of them. */
   #sendingElsewhere(handler: AnyHandler): AnyHandler {
-    const split = (request: ShareFetchRequest, leaders: Leaders) => {
-      const known = this.#services.shareSessions.partitionsOf(request.groupId ?? "", request.memberId ?? "");
-      const ids = [...known, ...namedPartitions(request)];
+    const split = (request: AnyMessage, leaders: Leaders) => {
+      const ids = handler.partitionsOf!(request, this.#services);
       return new Map(ids.map(({ topicId, partition }) => [leaders.ofTopic({ name: "", topicId })(partition), request]));
     };
     const runner = new PartRunner(handler, { split, merge: ([response]) => response }, this.#leaders, this.#outgoing);

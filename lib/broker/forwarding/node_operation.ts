@@ -1,6 +1,6 @@
 /** An operation that runs on the node that has its state. On that node it is a function call, and from other nodes a forwarded request. */
 import { InvariantBroken } from "../../base/mod.ts";
-import type { Deadline } from "../../io/mod.ts";
+import type { BufferRef, Deadline } from "../../io/mod.ts";
 import {
   api,
   explanation,
@@ -20,16 +20,31 @@ import { NODE_CALLER } from "../call.ts";
 import { type AnyHandler, handler, NO_REPLY } from "../handler.ts";
 import { checkedByHandler } from "../security/access/rules.ts";
 import type { Services } from "../services.ts";
-import type { Outcome, PartitionId, ShareCall } from "../../queues/types.ts";
+
+/** The parts of a `RequestContext` that an operation needs. */
+export interface OperationCall {
+  readonly deadline: Deadline;
+  /** The memory of fetched records is limited for each such object. */
+  readonly connection: object;
+  /** True if the client has disconnected. */
+  readonly isGone: boolean;
+  /** Calls `fire` once when a wait must end, or at once if that has happened. */
+  whenInterrupted(fire: () => void): { cancel(): void };
+  /** Takes over the reference to the memory of returned records. */
+  holdUntilSent(bufferRef: BufferRef): void;
+}
+
+export interface Outcome {
+  readonly error: KafkaErrorName;
+  readonly message: string | null;
+}
 
 /** The fields of an `Outcome` in a message. */
 export const outcome = { error: string as Type<KafkaErrorName>, message: nullable(explanation) };
 export const SUCCESS: Outcome = { error: "NONE", message: null };
 
-export const keyOf = ({ topicId, partition }: PartitionId): string => `${topicId}/${partition}`;
-
 /** Returns the call of an operation that returns no records, and that nothing interrupts. */
-export const callUntil = (deadline: Deadline): ShareCall => ({
+export const callUntil = (deadline: Deadline): OperationCall => ({
   deadline,
   connection: NODE_CALLER,
   isGone: false,
@@ -37,14 +52,11 @@ export const callUntil = (deadline: Deadline): ShareCall => ({
   holdUntilSent: (bufferRef) => bufferRef.release(),
 });
 
-export const sleep = ({ io }: Services, ms: number): Promise<void> =>
-  new Promise((resolve) => io.deadlines.wake(io.deadlines.in("share.pause", ms), resolve));
-
 export interface NodeOperation<Request, Reply> {
   /** Executes the requests of other nodes. */
   readonly handler: AnyHandler;
   /** Runs the operation on a node. If that does not respond, the error is REQUEST_TIMED_OUT, and the outcome is unknown. */
-  at(node: NodeId, request: Request, call: ShareCall): Promise<Result<Reply>>;
+  at(node: NodeId, request: Request, call: OperationCall): Promise<Result<Reply>>;
 }
 
 interface Declaration<Request extends Fields, Reply extends Fields> {
@@ -57,7 +69,7 @@ interface Declaration<Request extends Fields, Reply extends Fields> {
 export function nodeOperation<Request extends Fields, Reply extends Fields>(
   services: Services,
   { name, apiKey, request, result }: Declaration<Request, Reply>,
-  run: (request: ReadStruct<Request>, call: ShareCall) => Promise<Result<WrittenStruct<Reply>>>,
+  run: (request: ReadStruct<Request>, call: OperationCall) => Promise<Result<WrittenStruct<Reply>>>,
 ): NodeOperation<ReadStruct<Request>, WrittenStruct<Reply>> {
   const head = { apiKey, versions: [0, 0], flexible: 0 } as const;
   const declared = api(

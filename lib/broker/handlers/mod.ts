@@ -1,11 +1,11 @@
-/** The handlers of all Kafka APIs that this broker answers, ordered by file name. ApiVersions advertises exactly these APIs. */
+/** The handlers of the Kafka APIs that belong to no feature, ordered by file name. */
+import { APIS, ApiVersions } from "../../protocol/mod.ts";
 import type { AnyHandler } from "../handler.ts";
 import { acls } from "./acls.ts";
 import { addOffsetsToTxn } from "./add_offsets_to_txn.ts";
 import { addPartitionsToTxn } from "./add_partitions_to_txn.ts";
 import { alterConfigs } from "./alter_configs.ts";
 import { alterReplicaLogDirs } from "./alter_replica_log_dirs.ts";
-import { alterShareGroupOffsets } from "../../queues/handlers/alter_share_group_offsets.ts";
 import { apiVersions } from "./api_versions.ts";
 import { clientQuotas } from "./client_quotas.ts";
 import { consumerGroupDescribe } from "./consumer_group_describe.ts";
@@ -15,7 +15,6 @@ import { createTopics } from "./create_topics.ts";
 import { delegationTokens } from "./delegation_tokens.ts";
 import { deleteGroups } from "./delete_groups.ts";
 import { deleteRecords } from "./delete_records.ts";
-import { deleteShareGroupOffsets } from "../../queues/handlers/delete_share_group_offsets.ts";
 import { deleteTopics } from "./delete_topics.ts";
 import { describeCluster } from "./describe_cluster.ts";
 import { describeConfigs } from "./describe_configs.ts";
@@ -23,7 +22,6 @@ import { describeGroups } from "./describe_groups.ts";
 import { describeLogDirs } from "./describe_log_dirs.ts";
 import { describeProducers } from "./describe_producers.ts";
 import { describeQuorum } from "./describe_quorum.ts";
-import { describeShareGroupOffsets } from "../../queues/handlers/describe_share_group_offsets.ts";
 import { describeTopicPartitions } from "./describe_topic_partitions.ts";
 import { electLeaders } from "./elect_leaders.ts";
 import { endTxn } from "./end_txn.ts";
@@ -48,10 +46,6 @@ import { raftVoters } from "./raft_voters.ts";
 import { saslAuthenticate } from "./sasl_authenticate.ts";
 import { saslHandshake } from "./sasl_handshake.ts";
 import { scramCredentials } from "./scram_credentials.ts";
-import { shareAcknowledge } from "../../queues/handlers/share_acknowledge.ts";
-import { shareFetch } from "../../queues/handlers/share_fetch.ts";
-import { shareGroupDescribe } from "../../queues/handlers/share_group_describe.ts";
-import { shareGroupHeartbeat } from "../../queues/handlers/share_group_heartbeat.ts";
 import { streamsGroupDescribe } from "./streams_group_describe.ts";
 import { syncGroup } from "./sync_group.ts";
 import { transactions } from "./transactions.ts";
@@ -66,7 +60,6 @@ export const HANDLERS: readonly AnyHandler[] = [
   addPartitionsToTxn,
   alterConfigs,
   alterReplicaLogDirs,
-  alterShareGroupOffsets,
   apiVersions(() => HANDLERS),
   ...clientQuotas,
   consumerGroupDescribe,
@@ -76,7 +69,6 @@ export const HANDLERS: readonly AnyHandler[] = [
   ...delegationTokens,
   deleteGroups,
   deleteRecords,
-  deleteShareGroupOffsets,
   deleteTopics,
   describeCluster,
   describeConfigs,
@@ -84,7 +76,6 @@ export const HANDLERS: readonly AnyHandler[] = [
   describeLogDirs,
   describeProducers,
   describeQuorum,
-  describeShareGroupOffsets,
   describeTopicPartitions,
   electLeaders,
   endTxn,
@@ -109,10 +100,6 @@ export const HANDLERS: readonly AnyHandler[] = [
   saslAuthenticate,
   saslHandshake,
   ...scramCredentials,
-  shareAcknowledge,
-  shareFetch,
-  shareGroupDescribe,
-  shareGroupHeartbeat,
   streamsGroupDescribe,
   syncGroup,
   ...transactions,
@@ -121,3 +108,10 @@ export const HANDLERS: readonly AnyHandler[] = [
   updateFeatures,
   writeTxnMarkers,
 ];
+
+/** Returns `HANDLERS` together with those of features. ApiVersions then advertises all of them that Kafka has too. */
+export function handlersWith(added: readonly AnyHandler[]): readonly AnyHandler[] {
+  const all = [...HANDLERS, ...added];
+  const advertised = all.filter(({ api }) => APIS.some(({ key }) => key === api.key));
+  return all.map((one) => one.api === ApiVersions ? apiVersions(() => advertised) : one);
+}

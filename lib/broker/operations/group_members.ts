@@ -1,5 +1,5 @@
 /** Reads the members of a group of any protocol, and their partitions. */
-import type { Services } from "../mod.ts";
+import type { Services } from "../services.ts";
 import type { GroupCoordinator } from "../../coordinator/types.ts";
 import { ConsumerProtocolAssignment, decodeVersionedOrNull } from "../../protocol/mod.ts";
 

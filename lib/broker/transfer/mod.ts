@@ -1,7 +1,6 @@
 /** The handlers of the APIs that Kafka does not have. ApiVersions does not list them: see `protocol/own_apis.ts`. */
 import type { AnyHandler } from "../handler.ts";
 import { importRecords } from "./records.ts";
-import { exportSharePositions, importSharePositions } from "../../queues/handlers/share_positions.ts";
 import { exportUsers, importUsers } from "./users.ts";
 
-export const OWN_HANDLERS: readonly AnyHandler[] = [importRecords, exportUsers, importUsers, exportSharePositions, importSharePositions];
+export const OWN_HANDLERS: readonly AnyHandler[] = [importRecords, exportUsers, importUsers];

@@ -14,7 +14,7 @@ import { ledPartition } from "../operations/led_partition.ts";
 /** Time beyond the client's timeout in which the handler reports that timeout. */
 const REPLY_MS = 5_000;
 
-export const outcome = (error: KafkaErrorName, errorMessage: string | null) => ({ errorCode: errorCode(error), errorMessage });
+export const transferOutcome = (error: KafkaErrorName, errorMessage: string | null) => ({ errorCode: errorCode(error), errorMessage });
 
 export const importRecords = handler({
   api: ImportRecords,
@@ -27,15 +27,15 @@ export const importRecords = handler({
     const { image } = services.controller;
     const action = `import records into "${topic}-${index}"`;
     const led = ledPartition(services, topic, index);
-    if (!led.ok) return outcome(led.error, led.message);
-    if (image.topics.get(topic)?.internal) return outcome("INVALID_TOPIC_EXCEPTION", `Cannot ${action}: it is an internal topic`);
+    if (!led.ok) return transferOutcome(led.error, led.message);
+    if (image.topics.get(topic)?.internal) return transferOutcome("INVALID_TOPIC_EXCEPTION", `Cannot ${action}: it is an internal topic`);
     const problem = copyProblem(records, offset);
-    if (problem !== null) return outcome("INVALID_RECORD", `Cannot ${action}: ${problem}`);
+    if (problem !== null) return transferOutcome("INVALID_RECORD", `Cannot ${action}: ${problem}`);
     const partition = led.value;
     const endBefore = partition.logEndOffset;
     if (endBefore === offset && records.length > 0) {
       const appended = partition.appendImported(records, bufferRef);
-      if (!appended.ok) return outcome(appended.error, appended.message);
+      if (!appended.ok) return transferOutcome(appended.error, appended.message);
       services.traffic.addProduced(partition.topicId, records.length, partition.logEndOffset - endBefore);
     }
     const end = partition.logEndOffset;
@@ -43,13 +43,13 @@ export const importRecords = handler({
     const error = await new Promise<KafkaErrorName | null>((resolve) =>
       partition.whenAcknowledged(end - 1, -1, until, { acknowledged: (_tag, error) => resolve(error) }, 0)
     );
-    if (error !== null) return outcome(error, null);
-    if (endBefore !== offset) return outcome("OFFSET_OUT_OF_RANGE", `Cannot ${action} at offset ${offset}: the log ends at ${end}`);
-    if (logStartOffset <= 0) return outcome("NONE", null);
-    if (!partition.isLeader) return outcome("NOT_LEADER_OR_FOLLOWER", null);
+    if (error !== null) return transferOutcome(error, null);
+    if (endBefore !== offset) return transferOutcome("OFFSET_OUT_OF_RANGE", `Cannot ${action} at offset ${offset}: the log ends at ${end}`);
+    if (logStartOffset <= 0) return transferOutcome("NONE", null);
+    if (!partition.isLeader) return transferOutcome("NOT_LEADER_OR_FOLLOWER", null);
     const advanced = await advanceLogStart(services, partition, Math.min(logStartOffset, end), until);
-    return advanced.ok ? outcome("NONE", null) : outcome(advanced.error, advanced.message);
+    return advanced.ok ? transferOutcome("NONE", null) : transferOutcome(advanced.error, advanced.message);
   },
 
-  refuse: (_request, error, message) => outcome(error, message),
+  refuse: (_request, error, message) => transferOutcome(error, message),
 });

@@ -7,7 +7,7 @@ import { ExportUsers, ImportUsers, type Infer, SCRAM_ITERATIONS_MAX, SCRAM_ITERA
 import { type AccessRecord } from "../../state/mod.ts";
 import { onCluster } from "../security/access/rules.ts";
 import { handler } from "../handler.ts";
-import { outcome } from "./records.ts";
+import { transferOutcome } from "./records.ts";
 
 /** Up to 1,026 bytes in base64. */
 const BASE64 = /^(?=.)(?:[A-Za-z\d+/]{4}){0,341}(?:[A-Za-z\d+/]{2}(?:==|[A-Za-z\d+/][A-Za-z\d+/=]))?$/;
@@ -22,14 +22,14 @@ export const exportUsers = handler({
     if (controller.image.access.users.size > 0 && !authorizer.isAdministrator(connection)) {
       const message =
         `Cannot export the keys of users: add ${connection.principal} to "super.users", or enforce ACLs and allow it to alter the cluster`;
-      return { ...outcome("CLUSTER_AUTHORIZATION_FAILED", message), credentials: [] };
+      return { ...transferOutcome("CLUSTER_AUTHORIZATION_FAILED", message), credentials: [] };
     }
     const credentials = [...controller.image.access.users].flatMap(([user, stored]) =>
       SCRAM_MECHANISMS.flatMap((name, at) => stored[name] === undefined ? [] : [{ user, mechanism: at + 1, ...stored[name] }])
     );
-    return { ...outcome("NONE", null), credentials };
+    return { ...transferOutcome("NONE", null), credentials };
   },
-  refuse: (_request, error, errorMessage) => ({ ...outcome(error, errorMessage), credentials: [] }),
+  refuse: (_request, error, errorMessage) => ({ ...transferOutcome(error, errorMessage), credentials: [] }),
 });
 
 export const importUsers = handler({
@@ -38,18 +38,18 @@ export const importUsers = handler({
   async handle(request, { services: { controller, authorizer }, connection, deadline }) {
     for (const { user } of request.credentials) {
       const refusal = authorizer.refusalOfPassword(connection, user);
-      if (refusal !== null) return outcome("CLUSTER_AUTHORIZATION_FAILED", refusal);
+      if (refusal !== null) return transferOutcome("CLUSTER_AUTHORIZATION_FAILED", refusal);
     }
     const invalid = request.credentials.find((credential) => !isValid(credential));
-    if (invalid !== undefined) return outcome("UNACCEPTABLE_CREDENTIAL", `The keys of user "${invalid.user}" are invalid`);
+    if (invalid !== undefined) return transferOutcome("UNACCEPTABLE_CREDENTIAL", `The keys of user "${invalid.user}" are invalid`);
     const records = request.credentials.map(({ user, mechanism, ...credential }): AccessRecord => (
       { type: "credentialChanged", user, mechanism: SCRAM_MECHANISMS[mechanism - 1]!, credential }
     ));
     await controller.current(deadline);
     const row = records.length === 0 ? null : await controller.changeAccess(records, deadline);
-    return row === null || row.ok ? outcome("NONE", null) : outcome(row.error, row.message);
+    return row === null || row.ok ? transferOutcome("NONE", null) : transferOutcome(row.error, row.message);
   },
-  refuse: (_request, error, errorMessage) => outcome(error, errorMessage),
+  refuse: (_request, error, errorMessage) => transferOutcome(error, errorMessage),
 });
 
 function isValid({ user, mechanism, salt, iterations, storedKey, serverKey }: Infer<typeof ImportUsers.request>["credentials"][number]) {

@@ -1,11 +1,9 @@
 /** Describes the records that can be deleted after the confirmation of a restore or of a loss, and the effect of a takeover. */
 import type { Call, Services } from "../../broker/mod.ts";
-import type { BucketHealth, BucketStatus } from "../mod.ts";
-import { type BrokerLayers, lossesOfChange } from "../../config/mod.ts";
+import { type BrokerLayers, lossesOfChange, type Undoable } from "../../config/mod.ts";
+import { brokerLayers, lossesText, shortWait, topicLayer, topicsText } from "../../http/api/mod.ts";
+import type { Bucket, BucketHealth, BucketStatus } from "../types.ts";
 import type { TopicImage } from "../../state/mod.ts";
-import { lossesText } from "../../http/api/losses/records.ts";
-import { brokerLayers, topicLayer } from "../../http/api/losses/settings.ts";
-import { topicsText } from "../../http/api/losses/words.ts";
 
 /** The settings that equal the state of an unconfirmed topic. */
 const KEEP_ALL = new Map([["cleanup.policy", "delete"], ["retention.ms", "-1"], ["retention.bytes", "-1"]]);
@@ -59,4 +57,15 @@ export function lossOfTakeover({ state, fenceReason, url }: BucketHealth): strin
   if (state === "read-only" || fenceReason === "foreign" || fenceReason === "copy-flag") return null;
   return `Makes ${url} a copy of this cluster. Any other cluster that writes to it is fenced, and is no longer copied. ` +
     'Records that the bucket has and this cluster lacks are listed as lost, and can be restored until "barnabas bucket confirm".';
+}
+
+/** Returns the deletions that the bucket can still undo. */
+export async function undoableIn(services: Services, bucket: Bucket, { caller, deadline }: Call): Promise<Undoable> {
+  const row = await bucket.status(shortWait(services.io, deadline));
+  return {
+    undoMs: row.ok ? row.value.undoMs : Infinity,
+    deletions: row.ok ? row.value.contents?.deletions ?? null : null,
+    nowMs: services.io.clock.wall(),
+    topicsText: (names) => topicsText(services, caller, names),
+  };
 }

@@ -1,21 +1,26 @@
 /** Shows, verifies and restores from the bucket. The controller executes the operations. Source: decision 85. */
-import type { Bucket } from "../mod.ts";
+import type { Services } from "../../broker/mod.ts";
+import type { Bucket } from "../types.ts";
 import type { Result } from "../../state/mod.ts";
 import { bucketSummary } from "../summary.ts";
-import type { AdminContext } from "../../admin/context.ts";
-import { problemOf } from "../../http/problem.ts";
-import { onCluster, visibleTopic } from "../../http/api/access.ts";
+import { problemOf } from "../../http/mod.ts";
+import { type Api, field, integerParam, onCluster, Refused, topicName, visibleTopic } from "../../http/api/mod.ts";
 import { BucketHealth, BucketStatus, BucketVerification, Confirmation, NewConfirmation, NewRestore, StartedRestore } from "./schemas.ts";
 import { lossOfConfirmation, lossOfTakeover, waitingTopics } from "./losses.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { field, integerParam, topicName } from "../../http/api/params.ts";
-import { Refused } from "../../http/api/status.ts";
+
+export { undoableIn } from "./losses.ts";
+export * from "./schemas.ts";
+
+interface Node {
+  readonly services: Services;
+  readonly bucket: Bucket | null;
+}
 
 const common = { tag: "bucket", problems: [404] } as const;
 const LIMIT = { min: 0, max: 1_000_000, default: 100, example: 20 };
 
 /** @throws {Refused} */
-function bucketOf({ bucket, services }: AdminContext): Bucket {
+function bucketOf({ bucket, services }: Node): Bucket {
   if (bucket !== null) return bucket;
   const advice = 'start all nodes with "--bucket s3://NAME/PREFIX". See docs/operate/bucket.md';
   throw new Refused(problemOf("not-found", `Node ${services.nodeId} has no bucket: ${advice}`));
@@ -27,11 +32,12 @@ function valueOf<T>(row: Result<T>): T {
   return row.value;
 }
 
-export function bucketRoutes(api: Api, context: AdminContext): void {
+export function bucketRoutes(api: Api, context: Node): void {
+  if (api.isForwarded) return;
   for (const add of [statusRoutes, restoreRoutes, takeoverRoute]) add(api, context);
 }
 
-function statusRoutes(api: Api, context: AdminContext): void {
+function statusRoutes(api: Api, context: Node): void {
   api.add({
     ...common,
     method: "get",
@@ -72,7 +78,7 @@ function statusRoutes(api: Api, context: AdminContext): void {
   }, async ({ deadline }) => ({ status: 202, body: valueOf(await bucketOf(context).verify(deadline)) }));
 }
 
-function restoreRoutes(api: Api, context: AdminContext): void {
+function restoreRoutes(api: Api, context: Node): void {
   api.add({
     ...common,
     method: "post",
@@ -120,7 +126,7 @@ function restoreRoutes(api: Api, context: AdminContext): void {
   });
 }
 
-function takeoverRoute(api: Api, context: AdminContext): void {
+function takeoverRoute(api: Api, context: Node): void {
   api.add({
     ...common,
     method: "post",

@@ -1,7 +1,7 @@
 /** The schemas of the operations on the bucket. */
 import { z } from "@hono/zod-openapi";
 import { DELETION_KINDS } from "../summary.ts";
-import { count, field, flag, orNull, text, topicName } from "../../http/api/params.ts";
+import { count, field, flag, orNull, text, topicName } from "../../http/api/mod.ts";
 
 const time = (description: string) => count(`${description}, in milliseconds since 1970`, 1767225600000);
 const topic = text("Name of the topic", "orders");

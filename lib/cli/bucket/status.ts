@@ -43,7 +43,7 @@ export const status = command({
       return await out.result(status, () => out.fields(fields) + contentsText(out, status.contents) + restoresText(out, status));
     }
     const stored = await readDirectly(context, flags, ({ readContents }, store) => readContents(io, store));
-    const { bucketSummary } = await import("../../admin/mod.ts");
+    const { bucketSummary } = await import("../../bucket/mod.ts");
     const contents = bucketSummary(stored, { isWanted: (name) => (topic ?? name) === name, limit });
     await out.result({ contents }, () => out.fields([["Bucket", stored.url], ...contentFields(contents)]) + contentsText(out, contents));
   },

@@ -2,7 +2,7 @@
  * `barnabas consume`: prints the existing records, and with --follow also new ones. With a group, commits the offsets of printed records.
  */
 import { type AdminApi, type ConsumerApi, CorruptBatch, type IncomingRecord, type TopicPartition } from "../../client/mod.ts";
-import type { RecordFilter } from "../../protocol/mod.ts";
+import type { RecordFilter } from "../../search/filter/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command, type FlagValues } from "../framework/declare.ts";
 import { isKafkaError } from "../framework/errors.ts";

@@ -1,6 +1,6 @@
 /** Applies the filter of `barnabas search`, and reports the records that it could not examine. They might have matched. */
 import type { IncomingRecord } from "../../client/mod.ts";
-import type { RecordFilter } from "../../protocol/mod.ts";
+import type { RecordFilter } from "../../search/filter/mod.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { type Output, visible } from "../framework/output.ts";
 import { counted } from "../framework/values.ts";

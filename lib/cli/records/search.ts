@@ -1,5 +1,5 @@
 /** `barnabas search`: prints the records that match a filter. Reads like a consumer, so it works with any Kafka cluster. */
-import { compileFilter, InvalidFilter, RECORD_PARTS } from "../../protocol/mod.ts";
+import { compileFilter, InvalidFilter, RECORD_PARTS } from "../../search/filter/mod.ts";
 import { command } from "../framework/declare.ts";
 import { UsageError } from "../framework/exit.ts";
 import { printRecords, READ_FLAGS } from "./consume.ts";

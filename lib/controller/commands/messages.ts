@@ -88,7 +88,7 @@ export const DescribeQuorum = api(
   }),
 );
 
-/** Requests the facts for a diagnosis (`admin/diagnosis/facts.ts`). */
+/** Requests the facts for a diagnosis (`diagnosis/facts/facts.ts`). */
 export const Facts = api(
   "PeerFacts",
   message({ name: "PeerFactsRequest", apiKey: FACTS_KEY, versions, flexible: 0, fields: {} }),

@@ -5,7 +5,6 @@
 import { identifyBroker } from "../../client/mod.ts";
 import { type Io, stopIfBroken } from "../../io/mod.ts";
 import { addressReport, type Advertised, advertisedIn, type Probe, type ProbedAddress, probeOf } from "./addresses.ts";
-import { bucketNotes } from "../../bucket/findings.ts";
 import type { FactCollector } from "../facts/fact_collector.ts";
 import { checkFailed, type Finding, ordered } from "../findings/finding.ts";
 import { brokersOf, findingsOf } from "../findings/rules.ts";
@@ -39,9 +38,9 @@ export function diagnoser(collector: FactCollector): () => Promise<Diagnosis> {
 }
 
 async function diagnose(collector: FactCollector): Promise<Diagnosis> {
-  const { io } = collector;
+  const { io, rules } = collector;
   let facts = await collector.collect();
-  if (findingsOf(facts).length > 0) {
+  if (findingsOf(facts, rules).length > 0) {
     await new Promise<void>((resolve) => io.timers.after(SETTLE_MS, resolve));
     facts = await collector.collect();
   }
@@ -50,8 +49,8 @@ async function diagnose(collector: FactCollector): Promise<Diagnosis> {
   const addresses = advertised.map((address, at) => ({ ...address, fromNode: probes[at]! }));
   const { findings, notes } = addressReport(facts.nodeId, addresses, null);
   const nodes = facts.nodes.filter(({ kind }) => kind === "answered").map(({ id }) => id);
-  const allNotes = [...bucketNotes(brokersOf(facts)), ...notes];
-  return { nodeId: facts.nodeId, nodes, findings: ordered([...findingsOf(facts), ...findings]), notes: allNotes, addresses };
+  const allNotes = [...rules.flatMap((one) => one.notes?.(brokersOf(facts)) ?? []), ...notes];
+  return { nodeId: facts.nodeId, nodes, findings: ordered([...findingsOf(facts, rules), ...findings]), notes: allNotes, addresses };
 }
 
 /** Findings that explain why a node cannot start. They name nodes and their addresses, but no data. */

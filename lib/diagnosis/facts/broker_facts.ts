@@ -1,16 +1,9 @@
 /** Reads the facts of a started node from its modules. Waits for no other node, so that it also works without a majority. */
 import type { KafkaServer, Readiness, Services } from "../../broker/mod.ts";
-import type { Bucket } from "../../bucket/mod.ts";
 import { cleanupDefaults, formatAddress, isLoopback, type Listener, resolveTopicConfig } from "../../config/mod.ts";
+import type { Feature } from "../../feature.ts";
 import { effectiveMinInSync, type NodeId, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
-import {
-  COMPARED_LOGS_MIN,
-  hasTieredPartitions,
-  isUnderReplicated,
-  originalReplicas,
-  type PartitionImage,
-  type TopicImage,
-} from "../../state/mod.ts";
+import { COMPARED_LOGS_MIN, isUnderReplicated, originalReplicas, type PartitionImage, type TopicImage } from "../../state/mod.ts";
 import { DiskSpace } from "./disk_space.ts";
 import {
   type BrokerFacts,
@@ -29,7 +22,6 @@ import {
   type TransactionFacts,
 } from "./facts.ts";
 import { idleTransactions } from "./idle_transactions.ts";
-import { queueFacts } from "../../queues/findings.ts";
 import { setAsideFacts } from "../findings/set_aside.ts";
 import { settingFacts } from "./setting_facts.ts";
 
@@ -37,7 +29,7 @@ export interface BrokerParts {
   readonly services: Services;
   readonly server: KafkaServer;
   readonly readiness: Readiness;
-  readonly bucket: Bucket | null;
+  readonly features: readonly Feature[];
   readonly listeners: readonly Listener[];
   readonly certificates: () => readonly CertificateFacts[];
 }
@@ -67,8 +59,8 @@ export class BrokerFactsReader {
   }
 
   async read(): Promise<BrokerFacts> {
-    const { services, server, readiness, bucket } = this.#parts;
-    const [disk] = await Promise.all([this.#disk.look(), bucket?.refresh()]);
+    const { services, server, readiness, features } = this.#parts;
+    const [disk, ...ofFeatures] = await Promise.all([this.#disk.look(), ...features.map((feature) => feature.facts?.())]);
     const { controller, storage, groups, transactions, io } = services;
     return {
       unready: readiness.reasons(),
@@ -88,13 +80,7 @@ export class BrokerFactsReader {
       unloadableGroups: problemsIn(OFFSETS_TOPIC, groups.stats().loadFailures),
       unloadableTransactions: problemsIn(TRANSACTIONS_TOPIC, transactions.stats().loadFailures),
       transactions: { idle: idleFacts(services), ...coordinatedTransactions(services) },
-      queues: queueFacts(services),
-      bucket: bucket &&
-        {
-          ...bucket.health,
-          isController: controller.quorum().leader === services.nodeId,
-          hasTieredTopics: controller.image.topics.values().some(hasTieredPartitions),
-        },
+      ...Object.assign({}, ...ofFeatures) as object,
       listeners: listenerFacts(this.#parts),
       certificates: this.#parts.certificates(),
       hasServedRecords: server.stats.apis.some(({ name, requests }) => (name === "Produce" || name === "Fetch") && requests.some(Boolean)),

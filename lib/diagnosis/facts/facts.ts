@@ -3,7 +3,6 @@
  * so that the size does not grow with the number of partitions.
  */
 import type { Unready } from "../../broker/mod.ts";
-import type { BucketHealth } from "../../bucket/mod.ts";
 
 /** Maximum number of examples in a `Sample`. */
 export const EXAMPLES_MAX = 5;
@@ -65,6 +64,7 @@ export interface NodeFacts {
 /** The value of `waitsFor` during the restore of the cluster. Callers without a login see it, so it has no details. */
 export const RESTORING = "the cluster is being restored from its bucket";
 
+/** Each feature adds its own field. */
 export interface BrokerFacts {
   /** The reasons of `/readyz`. */
   readonly unready: readonly Unready[];
@@ -94,9 +94,8 @@ export interface BrokerFacts {
   readonly unloadableGroups: Sample<PartitionProblem>;
   readonly unloadableTransactions: Sample<PartitionProblem>;
   readonly transactions: TransactionFacts;
-  readonly queues: QueueFacts;
-  /** Null if the node has no `bucket.url`. */
-  readonly bucket: BucketFacts | null;
+  /** The part of the bucket's facts on which the advice for a full disk depends. Null if the node has no `bucket.url`. */
+  readonly bucket?: { readonly state: string } | null;
   /** The listeners without TLS or SASL. The others cannot be probed without credentials. */
   readonly listeners: readonly ListenerFacts[];
   readonly certificates: readonly CertificateFacts[];
@@ -104,8 +103,6 @@ export interface BrokerFacts {
   readonly hasServedRecords: boolean;
   readonly metadata: MetadataFacts;
 }
-
-export type BucketFacts = BucketHealth & { readonly isController: boolean; readonly hasTieredTopics?: boolean };
 
 export interface CertificateFacts {
   readonly listener: string;
@@ -123,17 +120,6 @@ export type PartitionName = string;
 export interface PartitionProblem {
   readonly partition: PartitionName;
   readonly cause: string;
-}
-
-type QueueProblems = Sample<{ readonly groupId: string; readonly cause: string }>;
-
-export interface QueueFacts {
-  /** Among the share groups that this node coordinates. */
-  readonly unusableDeadLetterTopics: QueueProblems;
-  /** Among the partitions that this node leads, like the next one. */
-  readonly failingDeadLetters: QueueProblems;
-  /** The cause is the name of a partition in which too many records wait. */
-  readonly fullPartitions: QueueProblems;
 }
 
 export interface TransactionFacts {

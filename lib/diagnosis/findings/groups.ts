@@ -21,10 +21,11 @@ const TEXTS = {
   },
 };
 
-/** @param troubles by group id. The commands name the first group of each kind. */
-export function groupFindings(
-  troubles: ReadonlyMap<string, PartitionName & { readonly kind: Trouble; readonly offset: number }>,
-): Finding[] {
+/** By group id. */
+export type GroupTroubles = ReadonlyMap<string, PartitionName & { readonly kind: Trouble; readonly offset: number }>;
+
+/** The commands name the first group of each kind. */
+export function groupFindings(troubles: GroupTroubles): Finding[] {
   return TROUBLES.flatMap((kind) => {
     const ids = [...troubles.keys()].filter((id) => troubles.get(id)!.kind === kind);
     if (ids.length === 0) return [];

@@ -3,11 +3,21 @@ import { type EffectiveSettings, lossOfSettings } from "../../config/mod.ts";
 import { ALLOW_LOSS_CONFIG, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { allowLossCommand, isProtectedTopic, ONLY_REPLICA } from "../../state/mod.ts";
 import { VERSION } from "../../version.ts";
-import { bucketFindings } from "../../bucket/findings.ts";
-import type { Answered, BrokerFacts, ClusterFacts, ImpairedPartitions, MetadataFacts, PartitionProblem, Sample } from "../facts/facts.ts";
-import { ELECTIONS_WINDOW_MS, IDLE_TRANSACTION_MS, LONG_TRANSACTION_MS, RESTORING, sampleOf } from "../facts/facts.ts";
+import {
+  type Answered,
+  type BrokerFacts,
+  type ClusterFacts,
+  ELECTIONS_WINDOW_MS,
+  IDLE_TRANSACTION_MS,
+  type ImpairedPartitions,
+  LONG_TRANSACTION_MS,
+  type MetadataFacts,
+  type PartitionProblem,
+  RESTORING,
+  type Sample,
+  sampleOf,
+} from "../facts/facts.ts";
 import { checkFailed, type Finding, type Fix, fix, nodesText, ordered, REPORT, sampleText } from "./finding.ts";
-import { queueFindings } from "../../queues/findings.ts";
 import { setAsideFindings } from "./set_aside.ts";
 
 /** Smallest difference between two clocks that is reported. Synchronized clocks differ by milliseconds. */
@@ -33,7 +43,18 @@ interface Cluster extends ClusterFacts {
 
 type Broker = BrokerFacts & { readonly id: number };
 
-export function findingsOf(facts: ClusterFacts): readonly Finding[] {
+/**
+ * The rules of a feature, for the `Facts` that it adds to those of each broker. They are no part of `Feature`, because a node that cannot
+ * start judges the facts of the other nodes too.
+ */
+export interface FeatureRules<Facts = unknown> {
+  ofBroker?(broker: Broker & Facts): Iterable<Finding>;
+  ofCluster?(brokers: readonly (Broker & Facts)[]): Iterable<Finding>;
+  /** Returns facts that may be intended. */
+  notes?(brokers: readonly (Broker & Facts)[]): readonly string[];
+}
+
+export function findingsOf(facts: ClusterFacts, ofFeatures: readonly FeatureRules[]): readonly Finding[] {
   const answered = facts.nodes.filter((node) => node.kind === "answered");
   const brokers = brokersOf(facts);
   const metadata = brokers.map(({ metadata }) => metadata).sort((a, b) => b.index - a.index)[0] ?? null;
@@ -49,12 +70,12 @@ export function findingsOf(facts: ClusterFacts): readonly Finding[] {
     ...answered.flatMap(({ id, facts: { failure } }) => failure === undefined ? [] : [checkFailed(id, "its own state", failure)]),
     ...[missingNodes, startingNodes, connections, largePackets, controller, clocks, partitions, internalTopics, transactions]
       .flatMap((rule) => run(() => rule(cluster))),
-    ...[retention, singleReplicas, throttles, protections, faults, bucketFindings, setAsideFindings].flatMap((rule) =>
-      run(() => rule(cluster))
-    ),
-    ...[availability, diskState, diskLimits, damage, certificates, queueFindings].flatMap((rule) =>
+    ...[retention, singleReplicas, throttles, protections, faults, setAsideFindings].flatMap((rule) => run(() => rule(cluster))),
+    ...[availability, diskState, diskLimits, damage, certificates].flatMap((rule) =>
       brokers.flatMap((broker) => run(() => rule(broker, cluster)))
     ),
+    ...ofFeatures.flatMap((rules) => run(() => rules.ofCluster?.(brokers) ?? [])),
+    ...ofFeatures.flatMap((rules) => brokers.flatMap((broker) => run(() => rules.ofBroker?.(broker) ?? []))),
   ]);
 }
 

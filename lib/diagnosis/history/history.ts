@@ -2,9 +2,8 @@
  * Samples a node's traffic, latency, disk use and consumer lag, and keeps the last hour in memory. Runs from the start of the node, so it
  * must not import large libraries. Source: docs/decisions/54_history.md.
  */
-import type { KafkaServer, Traffic } from "../../broker/mod.ts";
+import type { KafkaServer, Services, Traffic } from "../../broker/mod.ts";
 import { nextTurn, stopIfBroken, type Timer } from "../../io/mod.ts";
-import type { RegistryServices } from "../../registry/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
 import { VERSION } from "../../version.ts";
 import { RecordTimes } from "../lag/record_times.ts";
@@ -15,8 +14,8 @@ import { combined, type Counts, KEPT_MS, type Sample, STEP_MS } from "./samples.
 /** Number of steps over which the throughput of a topic is averaged. */
 const TOPIC_STEPS = 6;
 
-export class History {
-  readonly services: RegistryServices;
+export class History<NodeServices extends Services = Services> {
+  readonly services: NodeServices;
   readonly recordTimes: RecordTimes;
   readonly lags: LagHistory;
   readonly #disk: DiskSpace;
@@ -27,9 +26,9 @@ export class History {
   /** Null unless the history is recording. */
   #recording: { readonly server: KafkaServer; totals: Counts; timer: Timer; readonly rebalances: { cancel(): void } } | null = null;
 
-  constructor(services: RegistryServices) {
+  constructor(services: NodeServices, recordTimes = new RecordTimes(services)) {
     this.services = services;
-    this.recordTimes = new RecordTimes(services);
+    this.recordTimes = recordTimes;
     this.lags = new LagHistory(this);
     this.#disk = new DiskSpace(services.storage, services.io.deadlines);
     this.#startedAtMs = Math.round(services.io.clock.wall());

@@ -1,7 +1,6 @@
 /** The lag of the groups that this node coordinates, for the last hour. Source: docs/decisions/54_history.md. */
-import { NODE_CALLER, type PartitionName } from "../../broker/mod.ts";
+import { localGroup, NODE_CALLER, type PartitionName } from "../../broker/mod.ts";
 import { toNumberOrInfinity, totalLag } from "../../protocol/mod.ts";
-import { localGroup } from "../../broker/operations/group_members.ts";
 import { type LagSources, offsetsOfGroups, oldestMs, pacer, type Position, positionsOf } from "../lag/positions.ts";
 import { isIgnored, type Progress, progressAfter, type Trouble, troubleOf } from "../lag/trouble.ts";
 import { KEPT_MS, STEP_MS } from "./samples.ts";

@@ -1,15 +1,13 @@
 /** Lists what is wrong with the cluster. */
 import { z } from "@hono/zod-openapi";
+import type { Call } from "../../broker/mod.ts";
 import { stopIfBroken } from "../../io/mod.ts";
 import { OUTCOMES } from "../doctor/addresses.ts";
+import type { FactCollector } from "../facts/fact_collector.ts";
 import { checkFailed, FINDING_IDS, ordered, SEVERITIES } from "../findings/finding.ts";
-import { groupFindings } from "../findings/groups.ts";
+import { groupFindings, type GroupTroubles } from "../findings/groups.ts";
 import { diagnoser } from "../doctor/mod.ts";
-import type { AdminContext } from "../../admin/context.ts";
-import { onCluster } from "../../http/api/access.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { field, flag, text } from "../../http/api/params.ts";
-import { troubledGroups } from "../../admin/v1/groups/group_lags.ts";
+import { type Api, field, flag, onCluster, text } from "../../http/api/mod.ts";
 
 const node = (description: string) => field(z.int().min(0), description, 1);
 
@@ -63,7 +61,7 @@ export const Diagnosis = z.object({
   addresses: field(z.array(Address), "Advertised addresses of the nodes that accept clients, for a check from another place", []),
 }).openapi("Diagnosis");
 
-export function diagnosisRoutes(api: Api, { facts, history }: Pick<AdminContext, "facts" | "history">): void {
+export function diagnosisRoutes(api: Api, facts: FactCollector, troubledGroups: (call: Call) => Promise<GroupTroubles>): void {
   const diagnose = diagnoser(facts);
   api.add({
     method: "get",
@@ -78,7 +76,7 @@ export function diagnosisRoutes(api: Api, { facts, history }: Pick<AdminContext,
     answers: { 200: "The diagnosis, also if there are problems" },
     skipsMetadataUpdate: true,
   }, async (call) => {
-    const checkGroups = troubledGroups(history, call).then(groupFindings).catch((error: unknown) => {
+    const checkGroups = troubledGroups(call).then(groupFindings).catch((error: unknown) => {
       stopIfBroken(facts.io, error);
       return [checkFailed(facts.nodeId, "the lag of groups", error)];
     });

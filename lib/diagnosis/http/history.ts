@@ -2,11 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import type { History } from "../history/history.ts";
 import { atTimes, KEPT_MS, type Sample, seriesOf, STEP_MS } from "../history/samples.ts";
-import { onCluster, onTopic } from "../../http/api/access.ts";
-import { missingNodes, NodeQuery } from "../../http/api/node_query.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { count, field, text, topicName } from "../../http/api/params.ts";
-import { topicNamed } from "../../http/api/lookups/topic_schemas.ts";
+import { type Api, count, field, missingNodes, NodeQuery, onCluster, onTopic, text, topicName, topicNamed } from "../../http/api/mod.ts";
 
 /** Time after the end of a step in which all nodes take their sample. */
 const SAMPLING_MS = 1_000;
@@ -55,11 +51,14 @@ export const TopicThroughput = z.object({
   missingNodes,
 }).openapi("TopicThroughput");
 
-export const topicThroughputs = new NodeQuery("topic-throughput", (node, topicId: string) => node.throughputOf(topicId));
+const topicThroughputs = new NodeQuery("topic-throughput", (node: History, topicId: string) => node.throughputOf(topicId));
 
-export const nodeReports = new NodeQuery("history", (node, _: null) => node.report());
+const nodeReports = new NodeQuery("history", (node: History, _: null) => node.report());
 
 export function historyRoutes(api: Api, history: History): void {
+  nodeReports.serve(api, history);
+  topicThroughputs.serve(api, history);
+  if (api.isForwarded) return;
   /** The last hour that each node has reported. Keeps the plots intact when that node fails or restarts. */
   const known = new Map<number, readonly Sample[]>();
   api.add({

@@ -3,11 +3,10 @@
  * that has received the request checks the caller's permissions. Source: docs/decisions/54_history.md.
  */
 import { z } from "@hono/zod-openapi";
-import { type Call, isUnexpected } from "../../broker/mod.ts";
+import { type Call, isUnexpected, type Services } from "../../broker/mod.ts";
 import { narrow } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import { forwardHttp } from "../forwarding.ts";
-import type { History } from "../../diagnosis/history/history.ts";
 import type { RequestEnv } from "../requests_in_progress.ts";
 import type { Api } from "./operation.ts";
 import { field } from "./params.ts";
@@ -16,18 +15,23 @@ const WAIT_MS = 3_000;
 
 export const missingNodes = field(z.array(z.int().min(0)), "Nodes that have not responded, so that their part is missing", []);
 
-/** A question to all nodes. The question and the answer must survive the conversion to JSON. */
-export class NodeQuery<Question, Answer> {
-  readonly #path: string;
-  readonly #answer: (node: History, question: Question, call: Call) => Answer | Promise<Answer>;
+export interface QueriedNode {
+  readonly services: Services;
+}
 
-  constructor(name: string, answer: (node: History, question: Question, call: Call) => Answer | Promise<Answer>) {
+/** A question to all nodes. The question and the answer must survive the conversion to JSON. */
+export class NodeQuery<Question, Answer, Node extends QueriedNode = QueriedNode> {
+  readonly #path: string;
+  readonly #answer: (node: Node, question: Question, call: Call) => Answer | Promise<Answer>;
+
+  constructor(name: string, answer: (node: Node, question: Question, call: Call) => Answer | Promise<Answer>) {
     this.#path = `/parts/${name}`;
     this.#answer = answer;
   }
 
-  /** Answers the question for other nodes. @param api the operations for forwarded requests, which clients cannot reach. */
-  serve(api: Api, node: History): void {
+  /** Answers the question for other nodes. Does nothing in the application for clients. */
+  serve(api: Api, node: Node): void {
+    if (!api.isForwarded) return;
     api.app.post(this.#path, async ({ req, env }) => {
       const { caller, forwardedUntil } = env as RequestEnv;
       return Response.json(await this.#answer(node, await req.json(), { caller, deadline: forwardedUntil! }));
@@ -35,7 +39,7 @@ export class NodeQuery<Question, Answer> {
   }
 
   /** Returns the answers by node id, in ascending order. */
-  async ask(node: History, question: Question, { caller, deadline }: Call) {
+  async ask(node: Node, question: Question, { caller, deadline }: Call) {
     const { controller, io, nodeId } = node.services;
     const now = io.clock.mono();
     const call = { caller, deadline: narrow(deadline, "admin.askNodes", now, Math.min(WAIT_MS, (deadline.at - now) / 2)) };
@@ -46,7 +50,7 @@ export class NodeQuery<Question, Answer> {
   }
 
   /** Returns the answer of one node, or undefined if it does not respond. */
-  async askOne(node: History, id: NodeId, question: Question, call: Call): Promise<Answer | undefined> {
+  async askOne(node: Node, id: NodeId, question: Question, call: Call): Promise<Answer | undefined> {
     const { nodeId, nodeRequests } = node.services;
     if (id === nodeId) return await this.#answer(node, question, call);
     if (!nodeRequests?.canReach(id)) return undefined;

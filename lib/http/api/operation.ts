@@ -106,6 +106,7 @@ export interface ApiOptions {
   readonly deadlines: Deadlines;
   readonly services: BodyServices;
   readonly authorizer: Authorizer;
+  readonly isForwarded: boolean;
   readonly isReadOnly: boolean;
   readonly defaultTimeoutMs: () => number;
   readonly idempotencyKeys: IdempotencyKeys;
@@ -125,10 +126,13 @@ export class Api {
   readonly app = new OpenAPIHono();
   /** Supported HTTP methods by path. Used to build helpful 404 and 405 responses. */
   readonly paths = new Map<string, string[]>();
+  /** Whether this application answers the requests that other nodes forward. Clients cannot reach it. */
+  readonly isForwarded: boolean;
   readonly #options: ApiOptions;
 
   constructor(options: ApiOptions) {
     this.#options = options;
+    this.isForwarded = options.isForwarded;
     this.app.onError(options.errorResponse);
   }
 

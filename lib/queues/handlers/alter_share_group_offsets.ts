@@ -13,16 +13,14 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { windowAt } from "../../state/share/mod.ts";
-import { groupWriteError } from "../../broker/error_mapping.ts";
-import { handler } from "../../broker/handler.ts";
-import { onGroup, topicDenial } from "../../broker/security/access/rules.ts";
-import type { Outcome } from "../types.ts";
+import { groupWriteError, handler, onGroup, type Outcome, topicDenial } from "../../broker/mod.ts";
+import type { QueueContext } from "../services.ts";
 
 export const alterShareGroupOffsets = handler<AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse>({
   api: AlterShareGroupOffsets,
   access: onGroup("read"),
 
-  async handle({ groupId, topics }, context) {
+  async handle({ groupId, topics }, context: QueueContext) {
     const { shares, controller: { image } } = context.services;
     const refusal = groupId === "" ? { error: "INVALID_GROUP_ID", message: "The group id is empty" } as const : shares.refusal();
     if (refusal !== null) return failure(refusal);

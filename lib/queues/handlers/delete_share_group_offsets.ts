@@ -9,11 +9,7 @@ import {
   errorCode,
   ZERO_UUID,
 } from "../../protocol/mod.ts";
-import { groupWriteError } from "../../broker/error_mapping.ts";
-import { handler } from "../../broker/handler.ts";
-import { missingGroup } from "../../broker/operations/missing_group.ts";
-import { onGroup, topicDenial } from "../../broker/security/access/rules.ts";
-import type { Outcome } from "../types.ts";
+import { groupWriteError, handler, missingGroup, onGroup, type Outcome, topicDenial } from "../../broker/mod.ts";
 
 export const deleteShareGroupOffsets = handler<DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse>({
   api: DeleteShareGroupOffsets,

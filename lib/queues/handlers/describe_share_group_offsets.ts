@@ -14,10 +14,8 @@ import {
   ZERO_UUID,
 } from "../../protocol/mod.ts";
 import { windowStart } from "../../state/share/mod.ts";
-import { fewRepeats } from "../../broker/duplicates.ts";
-import { handler, type RequestContext } from "../../broker/handler.ts";
-import { confirmLeadership, leadershipOf } from "../../broker/operations/leadership.ts";
-import { denial, maySee, perItem, topicDenial } from "../../broker/security/access/rules.ts";
+import { confirmLeadership, denial, fewRepeats, handler, leadershipOf, maySee, perItem, topicDenial } from "../../broker/mod.ts";
+import type { QueueContext } from "../services.ts";
 import type { PartitionProgress } from "../types.ts";
 
 type Group = DescribeShareGroupOffsetsRequest["groups"][number];
@@ -27,7 +25,7 @@ export const describeShareGroupOffsets = handler<DescribeShareGroupOffsetsReques
   api: DescribeShareGroupOffsets,
   access: perItem("groups", "groups", ({ groupId }, context) => denial(context, "describe", "group", groupId)),
 
-  async handle({ groups }, context) {
+  async handle({ groups }, context: QueueContext) {
     const isNew = fewRepeats();
     return { groups: await Promise.all(groups.filter(({ groupId }) => isNew(groupId)).map((group) => describe(group, context))) };
   },
@@ -35,7 +33,7 @@ export const describeShareGroupOffsets = handler<DescribeShareGroupOffsetsReques
   refuse: ({ groups }, error, message) => ({ groups: groups.map(({ groupId }) => errorRow(groupId, error, message)) }),
 });
 
-async function describe({ groupId, topics }: Group, context: RequestContext): Promise<GroupRow> {
+async function describe({ groupId, topics }: Group, context: QueueContext): Promise<GroupRow> {
   const { shares, groups, partitions, controller: { image } } = context.services;
   const stored = partitions.byName(OFFSETS_TOPIC, groups.partitionFor(groupId));
   const leadership = stored === null ? [] : [leadershipOf(stored)];

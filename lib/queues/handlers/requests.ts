@@ -1,11 +1,18 @@
 /** The parts that ShareFetch and ShareAcknowledge have in common: their checks, their acknowledgements and their leader hints. */
 import { ACKNOWLEDGE_TYPES, type ShareAcknowledgeRequest, type Uuid } from "../../protocol/mod.ts";
 import type { Acknowledgement } from "../../state/share/mod.ts";
-import type { RequestContext } from "../../broker/handler.ts";
-import { currentLeader, leaderEndpoints, type LeaderHint } from "../../broker/metadata/leader_hints.ts";
-import { denial, topicDenial, whole } from "../../broker/security/access/rules.ts";
-import { keyOf } from "../../broker/forwarding/node_operation.ts";
-import type { Acknowledge, Outcome, PartitionId } from "../types.ts";
+import {
+  currentLeader,
+  denial,
+  leaderEndpoints,
+  type LeaderHint,
+  type Outcome,
+  type RequestContext,
+  topicDenial,
+  whole,
+} from "../../broker/mod.ts";
+import type { QueueContext } from "../services.ts";
+import { type Acknowledge, keyOf, type PartitionId } from "../types.ts";
 
 type Request = ShareAcknowledgeRequest;
 type Batches = Request["topics"][number]["partitions"][number]["acknowledgementBatches"];
@@ -21,7 +28,7 @@ export const onShareGroup = <R extends Request, Response>() =>
 export const invalid = (message: string): Outcome => ({ error: "INVALID_REQUEST", message });
 
 /** Returns why the whole request must be refused, or null. */
-export function refusalOf({ groupId, memberId }: Request, { services }: RequestContext): Outcome | null {
+export function refusalOf({ groupId, memberId }: Request, { services }: QueueContext): Outcome | null {
   if (!groupId) return invalid("The group id is empty");
   if (!memberId || memberId.length > MEMBER_ID_CHARS_MAX) return invalid(`The member id must have 1 to ${MEMBER_ID_CHARS_MAX} characters`);
   return services.shares.refusal();
@@ -41,7 +48,7 @@ export function readDenials(context: RequestContext): (topicId: Uuid) => Outcome
 }
 
 /** Applies the acknowledgements of a request, and resolves when they are durable. Returns the outcome for each partition that has some. */
-export async function acknowledgeAll(request: Request, context: RequestContext): Promise<readonly (PartitionId & Outcome)[]> {
+export async function acknowledgeAll(request: Request, context: QueueContext): Promise<readonly (PartitionId & Outcome)[]> {
   const denied = readDenials(context);
   const rows = new Map<string, PartitionId & { batches: Batches }>();
   for (const { topicId, partitions } of request.topics) {

@@ -10,15 +10,15 @@ import {
   type ShareAcknowledgeRequest,
   type ShareAcknowledgeResponse,
 } from "../../protocol/mod.ts";
-import { handler } from "../../broker/handler.ts";
+import { handler, type Outcome } from "../../broker/mod.ts";
+import type { QueueContext } from "../services.ts";
 import { acknowledgeAll, byTopic, onShareGroup, refusalOf } from "./requests.ts";
-import type { Outcome } from "../types.ts";
 
 export const shareAcknowledge = handler<ShareAcknowledgeRequest, ShareAcknowledgeResponse>({
   api: ShareAcknowledge,
   access: onShareGroup(),
 
-  async handle(request, context) {
+  async handle(request, context: QueueContext) {
     const { shares, shareSessions } = context.services;
     const refusal = refusalOf(request, context);
     if (refusal !== null) return failure(refusal);

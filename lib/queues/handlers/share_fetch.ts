@@ -15,13 +15,12 @@ import {
   type ShareFetchRequest,
   type ShareFetchResponse,
 } from "../../protocol/mod.ts";
-import { ELEMENT_BYTES, handler, type RequestContext } from "../../broker/handler.ts";
-import { shareFetchError } from "../../broker/error_mapping.ts";
+import { ELEMENT_BYTES, handler, type Outcome, shareFetchError, SUCCESS } from "../../broker/mod.ts";
 import { failed } from "../leader/leader_operations.ts";
-import { keyOf, SUCCESS } from "../../broker/forwarding/node_operation.ts";
+import type { QueueContext, QueueServices } from "../services.ts";
+import { keyOf, type PartitionId, type Received } from "../types.ts";
 import { acknowledgeAll, byTopic, invalid, onShareGroup, readDenials, refusalOf } from "./requests.ts";
 import type { ShareSession } from "../sessions.ts";
-import type { Outcome, PartitionId, Received } from "../types.ts";
 
 /** Time limit for reading and sending, in addition to `max_wait_ms`. */
 const READ_MS = 30_000;
@@ -35,8 +34,12 @@ export const shareFetch = handler<ShareFetchRequest, ShareFetchResponse>({
   api: ShareFetch,
   access: onShareGroup(),
   budgetMs: (request) => waitMsOf(request) + READ_MS,
+  partitionsOf: (request, { shareSessions }: QueueServices) => [
+    ...shareSessions.partitionsOf(request.groupId ?? "", request.memberId ?? ""),
+    ...namedPartitions(request),
+  ],
 
-  async handle(request, context) {
+  async handle(request, context: QueueContext) {
     const { shares, shareSessions } = context.services;
     const refusal = refusalOf(request, context) ?? problemOf(request);
     if (refusal !== null) return failure(refusal);
@@ -99,11 +102,11 @@ function problemOf(request: ShareFetchRequest): Outcome | null {
     : null;
 }
 
-export const namedPartitions = ({ topics }: ShareFetchRequest): readonly PartitionId[] =>
+const namedPartitions = ({ topics }: ShareFetchRequest): readonly PartitionId[] =>
   topics.flatMap(({ topicId, partitions }) => partitions.map(({ partitionIndex: partition }) => ({ topicId, partition })));
 
 /** Adds and removes partitions. Returns false if the session is too large. */
-function updateSession(session: ShareSession, added: readonly PartitionId[], request: ShareFetchRequest, context: RequestContext): boolean {
+function updateSession(session: ShareSession, added: readonly PartitionId[], request: ShareFetchRequest, context: QueueContext): boolean {
   const { controller: { image }, shareSessions } = context.services;
   const { partitions } = session;
   for (const id of added) partitions.set(keyOf(id), id);
@@ -116,7 +119,7 @@ function updateSession(session: ShareSession, added: readonly PartitionId[], req
   return shareSessions.resized(session) && (partitions.size <= UNKNOWN_PARTITIONS_MAX || unknown().length <= UNKNOWN_PARTITIONS_MAX);
 }
 
-async function receive(request: ShareFetchRequest, session: ShareSession, context: RequestContext): Promise<readonly Received[]> {
+async function receive(request: ShareFetchRequest, session: ShareSession, context: QueueContext): Promise<readonly Received[]> {
   const { maxRecords, maxBytes } = request;
   if (maxRecords <= 0 || maxBytes <= 0) return [];
   const denialOf = readDenials(context);

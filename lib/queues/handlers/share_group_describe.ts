@@ -10,11 +10,16 @@ import {
   type ShareGroupDescribeRequest,
   type ShareGroupDescribeResponse,
 } from "../../protocol/mod.ts";
-import { fewRepeats } from "../../broker/duplicates.ts";
-import { handler, type RequestContext } from "../../broker/handler.ts";
-import { missingGroup } from "../../broker/operations/missing_group.ts";
-import { authorizedOperations } from "../../broker/security/access/authorized_operations.ts";
-import { denial, perItem, topicDenial } from "../../broker/security/access/rules.ts";
+import {
+  authorizedOperations,
+  denial,
+  fewRepeats,
+  handler,
+  missingGroup,
+  perItem,
+  type RequestContext,
+  topicDenial,
+} from "../../broker/mod.ts";
 
 type GroupRow = ShareGroupDescribeResponse["groups"][number];
 

@@ -5,16 +5,15 @@
  */
 import { errorCode, ShareGroupHeartbeat, type ShareGroupHeartbeatRequest, type ShareGroupHeartbeatResponse } from "../../protocol/mod.ts";
 import { LEAVE } from "../../state/groups/mod.ts";
-import { handler } from "../../broker/handler.ts";
-import { asSubscriber } from "../../broker/security/access/rules.ts";
+import { asSubscriber, handler, type Outcome } from "../../broker/mod.ts";
+import type { QueueContext } from "../services.ts";
 import { invalid, MEMBER_ID_CHARS_MAX } from "./requests.ts";
-import type { Outcome } from "../types.ts";
 
 export const shareGroupHeartbeat = handler<ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse>({
   api: ShareGroupHeartbeat,
   access: asSubscriber(),
 
-  async handle(request, { services: { groups, shares }, deadline, clientId, connection }) {
+  async handle(request, { services: { groups, shares }, deadline, clientId, connection }: QueueContext) {
     const refusal = shares.refusal() ?? problemOf(request);
     if (refusal !== null) return failure(refusal);
     const { subscribedTopicNames: topicNames, ...member } = request;

@@ -15,12 +15,9 @@ import {
   windowAt,
   windowBelow,
 } from "../../state/share/mod.ts";
-import { groupWriteError } from "../../broker/error_mapping.ts";
-import { handler } from "../../broker/handler.ts";
-import { denial, maySee, onGroup, topicDenial, whole } from "../../broker/security/access/rules.ts";
-import { keyOf } from "../../broker/forwarding/node_operation.ts";
-import type { PartitionId } from "../types.ts";
-import { outcome } from "../../broker/transfer/records.ts";
+import { denial, groupWriteError, handler, maySee, onGroup, topicDenial, transferOutcome, whole } from "../../broker/mod.ts";
+import type { QueueContext } from "../services.ts";
+import { keyOf, type PartitionId } from "../types.ts";
 
 /** A window has at most the largest number of locks, and as many waiting records. */
 const UNFINISHED_MAX = 2 * RECORDS.max;
@@ -30,9 +27,9 @@ const IMPORT_BYTES_MAX = 24 * UNFINISHED_MAX;
 export const exportSharePositions = handler({
   api: ExportSharePositions,
   access: onGroup("describe"),
-  async handle({ groupId }, context) {
+  async handle({ groupId }, context: QueueContext) {
     const progress = await context.services.shares.progress(groupId, context.deadline);
-    if (!progress.ok) return { ...outcome(progress.error, progress.message), positions: [] };
+    if (!progress.ok) return { ...transferOutcome(progress.error, progress.message), positions: [] };
     const visible = (progress.value ?? []).filter(({ topic }) => maySee(context, "topic", topic));
     const positions = visible.map(({ topic, topicId, partition, window, keptEnd }) => ({
       topic,
@@ -40,12 +37,16 @@ export const exportSharePositions = handler({
       partition,
       window: encodeWindow(windowBelow(window, keptEnd)),
     }));
-    return { ...outcome("NONE", null), positions };
+    return { ...transferOutcome("NONE", null), positions };
   },
-  refuse: (_request, error, message) => ({ ...outcome(error, message), positions: [] }),
+  refuse: (_request, error, message) => ({ ...transferOutcome(error, message), positions: [] }),
 });
 
-const failure = (error: KafkaErrorName, message: string | null) => ({ ...outcome(error, message), isChanged: false, isFurther: false });
+const failure = (error: KafkaErrorName, message: string | null) => ({
+  ...transferOutcome(error, message),
+  isChanged: false,
+  isFurther: false,
+});
 
 export const importSharePositions = handler({
   api: ImportSharePositions,
@@ -54,7 +55,7 @@ export const importSharePositions = handler({
       (positions.some(({ topic }) => topicDenial(context, "read", topic) !== null) ? "TOPIC_AUTHORIZATION_FAILED" : null)
   ),
 
-  async handle({ groupId, positions }, { services: { shares, controller }, deadline }) {
+  async handle({ groupId, positions }, { services: { shares, controller }, deadline }: QueueContext) {
     const refusal = groupId === "" ? { error: "INVALID_GROUP_ID", message: "The group id is empty" } as const : shares.refusal();
     if (refusal !== null) return failure(refusal.error, refusal.message);
     if (positions.reduce((sum, { window }) => sum + window.length, 0) > IMPORT_BYTES_MAX) {
@@ -84,12 +85,12 @@ export const importSharePositions = handler({
       isFurther ||= unfinishedBelow(window, window.endOffset) < unfinishedBelow(imported, window.endOffset);
       return window === own ? [] : [{ ...id, window }];
     });
-    if (changed.length === 0) return { ...outcome("NONE", null), isChanged: false, isFurther };
+    if (changed.length === 0) return { ...transferOutcome("NONE", null), isChanged: false, isFurther };
     if (progress.value?.some(({ backlog }) => backlog !== null && backlog.inProgress > 0)) {
       return failure("NON_EMPTY_GROUP", `Workers of group ${groupId} hold records: stop them first`);
     }
     const { error, message } = await shares.reset(groupId, changed, deadline);
-    return error === "NONE" ? { ...outcome(error, null), isChanged: true, isFurther } : failure(groupWriteError(error), message);
+    return error === "NONE" ? { ...transferOutcome(error, null), isChanged: true, isFurther } : failure(groupWriteError(error), message);
   },
 
   refuse: (_request, error, message) => failure(error, message),

@@ -1,15 +1,13 @@
 /** Prepares a job queue: its topics, its dead-letter topic, the settings of its group, and its positions. Each step can be repeated. */
 import { z } from "@hono/zod-openapi";
-import { type Call, type Services, topicChanges } from "../../broker/mod.ts";
+import { type Call, topicChanges } from "../../broker/mod.ts";
 import { resolveTopicConfig } from "../../config/mod.ts";
 import { OFFSETS_TOPIC } from "../../protocol/mod.ts";
 import { topicNameProblem } from "../../state/mod.ts";
-import { checkPermission } from "../../http/callers/denial.ts";
+import { checkPermission } from "../../http/callers/mod.ts";
 import { queueTopics, unfinishedIn } from "../lag.ts";
-import { groupOf, isQueue } from "../../http/api/lookups/committed.ts";
-import { field, topicName } from "../../http/api/params.ts";
-import { Refused } from "../../http/api/status.ts";
-import { topicNamed } from "../../http/api/lookups/topic_schemas.ts";
+import { field, groupOf, isQueue, Refused, topicName, topicNamed } from "../../http/api/mod.ts";
+import type { QueueServices } from "../services.ts";
 import { checkSharesAreOn } from "./member.ts";
 import { queueNamed } from "./queue.ts";
 
@@ -50,7 +48,7 @@ const changeOf = (type: "group" | "topic", name: string, settings: Settings) => 
 });
 
 /** Returns true if the queue is new. Checks the permissions and the settings before it changes anything. @throws {Refused} */
-export async function ensureQueue(services: Services, id: string, wanted: Wanted, call: Call): Promise<boolean> {
+export async function ensureQueue(services: QueueServices, id: string, wanted: Wanted, call: Call): Promise<boolean> {
   const { caller, deadline } = call;
   const { controller, groups, shares, authorizer } = services;
   checkSharesAreOn(services);
@@ -98,7 +96,7 @@ export async function ensureQueue(services: Services, id: string, wanted: Wanted
 }
 
 /** Returns the settings that the group and its topics need. */
-function planOf(services: Services, id: string, wanted: Wanted) {
+function planOf(services: QueueServices, id: string, wanted: Wanted) {
   const { controller: { image }, settings: broker, shares } = services;
   const own = image.configs("group", id);
   const prefix = broker.errorsDeadletterqueueTopicNamePrefix;

@@ -2,19 +2,38 @@
 import { z } from "@hono/zod-openapi";
 import { type Call, LATEST, leaderOffsets } from "../../broker/mod.ts";
 import { resolveTopicConfig } from "../../config/mod.ts";
-import type { RegistryServices } from "../../registry/mod.ts";
 import { SchemaDecoder } from "../../registry/records/mod.ts";
 import { figuresOf, type QueuePartition, type QueueState, unfinishedIn } from "../lag.ts";
-import { JSON_COPIES } from "../../http/memory_use.ts";
-import { onGroup } from "../../http/api/access.ts";
-import { counted, topicsText } from "../../http/api/losses/words.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { decodeCursor, encodeCursor, nextCursor, pageQuery, unreadable } from "../../http/api/paging.ts";
-import { count, field, groupId, integerParam, offset, partitionIndex, text } from "../../http/api/params.ts";
-import { type PeekedRecord, sizeOf } from "../../search/records/peek.ts";
-import { withReadMemory } from "../../search/records/read_memory.ts";
-import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson } from "../../search/records/record_json.ts";
-import { Refused } from "../../http/api/status.ts";
+import { JSON_COPIES } from "../../http/mod.ts";
+import {
+  type Api,
+  count,
+  counted,
+  decodeCursor,
+  encodeCursor,
+  field,
+  groupId,
+  integerParam,
+  nextCursor,
+  offset,
+  onGroup,
+  pageQuery,
+  partitionIndex,
+  Refused,
+  text,
+  topicsText,
+  unreadable,
+} from "../../http/api/mod.ts";
+import {
+  decodedBytesOf,
+  type PeekedRecord,
+  READ_PARAMS,
+  RECORD_FIELDS,
+  recordJson,
+  sizeOf,
+  withReadMemory,
+} from "../../search/records/mod.ts";
+import type { QueueServices } from "../services.ts";
 import { deadLetterTopicFor, factsOf, Originals, ownHeaders, readPage } from "./dead_letters.ts";
 import { queueNamed } from "./queue.ts";
 import { Redrive } from "./redrive.ts";
@@ -65,7 +84,7 @@ export const HandledDeadLetters = z.object({
   nextCursor: field(z.string().nullable(), "Unless this is null, repeat the request with it as `cursor`", null),
 }).openapi("HandledDeadLetters");
 
-export function deadLetterRoutes(api: Api, services: RegistryServices): void {
+export function deadLetterRoutes(api: Api, services: QueueServices): void {
   listRoute(api, services);
   const shared = {
     method: "post" as const,
@@ -120,7 +139,7 @@ function numbersIn(cursor: string): number[] {
   return numbers.map(Number);
 }
 
-async function handle(services: RegistryServices, group: string, action: "redrive" | "discard", cursor: string | undefined, call: Call) {
+async function handle(services: QueueServices, group: string, action: "redrive" | "discard", cursor: string | undefined, call: Call) {
   const queue = await queueNamed(services, group, call);
   const topic = deadLetterTopicFor(services, group, call);
   const ends = cursor !== undefined ? numbersIn(cursor) : (await leaderOffsets(services, queue.deadLetters, LATEST, call)).map((row) => {
@@ -138,7 +157,7 @@ async function handle(services: RegistryServices, group: string, action: "redriv
   return { finished, skipped, failures: [...failures.values()], remaining, nextCursor: isDone ? null : encodeCursor(ends.join(",")) };
 }
 
-function listRoute(api: Api, services: RegistryServices): void {
+function listRoute(api: Api, services: QueueServices): void {
   api.add({
     method: "get",
     path: "/v1/queues/{group}/dead-letters",
@@ -188,7 +207,7 @@ function listRoute(api: Api, services: RegistryServices): void {
 
 /** Yields the queue's letters from a place on. After too many reads, yields the place to continue from, without a letter. */
 async function* lettersOf(
-  services: RegistryServices,
+  services: QueueServices,
   { groupId, deadLetters }: QueueState,
   firstPartition: number,
   firstOffset: number,

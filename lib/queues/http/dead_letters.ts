@@ -2,13 +2,14 @@
  * Reads the dead letters of a queue, and finds the records that they stand for. Everyone who may write the dead-letter topic can forge a
  * letter. So an origin must be a topic of the queue, and is read with the caller's rights.
  */
-import type { Call, PartitionName, Services } from "../../broker/mod.ts";
+import type { Call, PartitionName } from "../../broker/mod.ts";
 import { DEAD_LETTER_HEADERS, type RecordHeader } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
-import { checkPermission } from "../../http/callers/denial.ts";
+import { checkPermission } from "../../http/callers/mod.ts";
 import type { QueueState } from "../lag.ts";
-import { peek, type Peeked, type PeekedRecord } from "../../search/records/peek.ts";
-import { Refused } from "../../http/api/status.ts";
+import { peek, type Peeked, type PeekedRecord } from "../../search/records/mod.ts";
+import { Refused } from "../../http/api/mod.ts";
+import type { QueueServices } from "../services.ts";
 import { copyOf } from "./member.ts";
 
 const PAGE = { limit: 1_000, maxBytes: 256 * 1024, isCommittedOnly: false };
@@ -23,7 +24,7 @@ export interface Origin extends PartitionName {
 }
 
 /** Returns the dead-letter topic of a queue. @throws {Refused} if there is none. @throws {Denied} if the caller may not read it. */
-export function deadLetterTopicFor({ shares, controller, authorizer }: Services, groupId: string, { caller }: Call): TopicImage {
+export function deadLetterTopicFor({ shares, controller, authorizer }: QueueServices, groupId: string, { caller }: Call): TopicImage {
   const name = shares.configOf(groupId).deadLetterTopic;
   if (name !== null) checkPermission(authorizer, caller, "read", "topic", name);
   const topic = controller.image.topics.get(name ?? "");
@@ -46,21 +47,27 @@ export function factsOf({ headers }: PeekedRecord) {
 export const ownHeaders = ({ headers }: PeekedRecord): RecordHeader[] => headers.filter(({ key }) => !key.startsWith(HEADER_PREFIX));
 
 /** Reads the records from `from` on, from whichever node leads the partition. */
-export function readPage(services: Services, name: PartitionName, from: number, call: Call, unpackedBytesMax: number): Promise<Peeked> {
+export function readPage(
+  services: QueueServices,
+  name: PartitionName,
+  from: number,
+  call: Call,
+  unpackedBytesMax: number,
+): Promise<Peeked> {
   const partition = { ...name, highWatermark: Infinity, lastStableOffset: Infinity };
   return peek(services, partition, { ...PAGE, from }, call, unpackedBytesMax);
 }
 
 /** Finds the original records of dead letters. Use it only within `withReadMemory`. */
 export class Originals {
-  readonly #services: Services;
+  readonly #services: QueueServices;
   readonly #partitions: ReadonlySet<string>;
   readonly #call: Call;
   readonly #unpackedBytesMax: number;
   /** The latest read. Consecutive letters often come from the same batch. */
   #page: Peeked & Origin | null = null;
 
-  constructor(services: Services, { partitions }: QueueState, call: Call, unpackedBytesMax: number) {
+  constructor(services: QueueServices, { partitions }: QueueState, call: Call, unpackedBytesMax: number) {
     this.#services = services;
     this.#partitions = new Set(partitions.map(({ topic, partition }) => `${topic}/${partition}`));
     this.#call = call;

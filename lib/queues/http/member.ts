@@ -1,5 +1,7 @@
 /** A member of a share group that lives for one HTTP request. It acquires and decodes records within the caller's quota. */
-import { type Call, type Outcome, type PartitionId, type Received, type Services, Throttle } from "../../broker/mod.ts";
+import type { QueueServices } from "../services.ts";
+import type { PartitionId, Received } from "../types.ts";
+import { type Call, type Outcome, Throttle } from "../../broker/mod.ts";
 import type { BufferRef } from "../../io/mod.ts";
 import {
   CompressionUnavailable,
@@ -12,10 +14,17 @@ import {
 } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
 import type { Acknowledgement } from "../../state/share/mod.ts";
-import { JSON_COPIES } from "../../http/memory_use.ts";
-import { decodeRecord, headerCountOf, HEADERS_MAX, type PeekedRecord, recordsOf, sizeOf } from "../../search/records/peek.ts";
-import { withReadMemory } from "../../search/records/read_memory.ts";
-import { Refused } from "../../http/api/status.ts";
+import { JSON_COPIES } from "../../http/mod.ts";
+import {
+  decodeRecord,
+  headerCountOf,
+  HEADERS_MAX,
+  type PeekedRecord,
+  recordsOf,
+  sizeOf,
+  withReadMemory,
+} from "../../search/records/mod.ts";
+import { Refused } from "../../http/api/mod.ts";
 import type { Delivery } from "./receipt.ts";
 
 /** Size of the batches of one acquisition. The first batch may exceed it. */
@@ -40,14 +49,14 @@ export const partitionsOf = ({ topicId, partitions }: TopicImage): PartitionId[]
   partitions.map(({ partition }) => ({ topicId, partition }));
 
 /** @throws {Refused} if the cluster cannot use share groups. */
-export function checkSharesAreOn({ shares }: Services): void {
+export function checkSharesAreOn({ shares }: QueueServices): void {
   const refusal = shares.refusal();
   if (refusal !== null) throw new Refused(refusal.error, refusal.message);
 }
 
 /** Acknowledges each delivery on its own, so that one expired lock does not fail the others. */
 export function acknowledgeEach(
-  { shares }: Services,
+  { shares }: QueueServices,
   groupId: string,
   deliveries: readonly Delivery[],
   type: Acknowledgement["type"],
@@ -61,14 +70,14 @@ export function acknowledgeEach(
 
 export class Member {
   readonly #id: string;
-  readonly #services: Services;
+  readonly #services: QueueServices;
   readonly #groupId: string;
   readonly #call: Call;
   readonly #disconnected: AbortSignal | undefined;
   /** The partitions in which this member may hold locks. */
   readonly #used = new Map<string, PartitionId>();
 
-  constructor(services: Services, groupId: string, call: Call, disconnected?: AbortSignal) {
+  constructor(services: QueueServices, groupId: string, call: Call, disconnected?: AbortSignal) {
     this.#id = services.io.random("receipt").bytes(16).toBase64({ alphabet: "base64url", omitPadding: true });
     this.#services = services;
     this.#groupId = groupId;

@@ -1,12 +1,22 @@
 /** Finds a queue on its coordinator, and the form of a queue in responses. */
 import { z } from "@hono/zod-openapi";
-import type { Call, Caller, Services } from "../../broker/mod.ts";
+import type { Call, Caller } from "../../broker/mod.ts";
 import { narrow } from "../../io/mod.ts";
 import { figuresOf, type QueueState, queueState, unfinishedIn } from "../lag.ts";
-import { visibleTopic } from "../../http/api/access.ts";
-import { groupOf, isQueue } from "../../http/api/lookups/committed.ts";
-import { count, field, flag, groupId, partitionIndex, text, topicName } from "../../http/api/params.ts";
-import { Refused } from "../../http/api/status.ts";
+import {
+  count,
+  field,
+  flag,
+  groupId,
+  groupOf,
+  isQueue,
+  partitionIndex,
+  Refused,
+  text,
+  topicName,
+  visibleTopic,
+} from "../../http/api/mod.ts";
+import type { QueueServices } from "../services.ts";
 
 const LEADERS_MS = 3_000;
 
@@ -69,7 +79,7 @@ export const QueueDetail = Queue.extend({
 }).openapi("QueueDetail");
 
 /** Returns the state of a queue that must exist. @throws {Refused}, also if this node does not coordinate it. */
-export async function queueNamed(services: Services, id: string, { deadline }: Call): Promise<QueueState> {
+export async function queueNamed(services: QueueServices, id: string, { deadline }: Call): Promise<QueueState> {
   await groupOf(services, id, deadline);
   const missing = new Refused("GROUP_ID_NOT_FOUND", `There is no queue "${id}": list them at /v1/queues`);
   if (!isQueue(services, id)) throw missing;
@@ -81,7 +91,11 @@ export async function queueNamed(services: Services, id: string, { deadline }: C
 }
 
 /** Returns a queue with the topics that the caller may describe. */
-export function queueView(services: Services, { groupId, partitions, deadLetters }: QueueState, caller: Caller): z.input<typeof Queue> {
+export function queueView(
+  services: QueueServices,
+  { groupId, partitions, deadLetters }: QueueState,
+  caller: Caller,
+): z.input<typeof Queue> {
   const { shares, groups, authorizer, controller: { image } } = services;
   const isVisible = visibleTopic(authorizer, caller);
   const visible = partitions.filter(isVisible);

@@ -1,15 +1,26 @@
 /** Operations that list, show and create queues. A queue is a share group. */
 import { z } from "@hono/zod-openapi";
 import type { Call } from "../../broker/mod.ts";
-import type { History } from "../../diagnosis/history/history.ts";
 import { addAges, figuresOf, localQueueIds, queueStates } from "../lag.ts";
-import { onGroup, visibleTopic } from "../../http/api/access.ts";
-import { missingNodes, NodeQuery } from "../../http/api/node_query.ts";
-import { coveredShards, coversAllShards } from "../../http/api/lookups/committed.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { decodeCursor, nextCursor, pageByText, pageQuery } from "../../http/api/paging.ts";
-import { field, flag, groupId, integerParam } from "../../http/api/params.ts";
-import { shortWait } from "../../http/api/short_wait.ts";
+import {
+  type Api,
+  coveredShards,
+  coversAllShards,
+  decodeCursor,
+  field,
+  flag,
+  groupId,
+  integerParam,
+  missingNodes,
+  nextCursor,
+  NodeQuery,
+  onGroup,
+  pageByText,
+  pageQuery,
+  shortWait,
+  visibleTopic,
+} from "../../http/api/mod.ts";
+import type { QueueSources } from "../services.ts";
 import { ensureQueue, NewQueue } from "./create.ts";
 import { Queue, QueueDetail, queueNamed, queueView } from "./queue.ts";
 
@@ -25,7 +36,7 @@ export const QueuePage = z.object({
   nextCursor,
 }).openapi("QueuePage");
 
-export const localQueues = new NodeQuery("queues", async (node, { after, limit }: { after: string; limit: number }, call) => {
+const localQueues = new NodeQuery("queues", async (node: QueueSources, { after, limit }: { after: string; limit: number }, call) => {
   const { services } = node;
   const covered = coveredShards(services);
   const ids = localQueueIds(services).filter((id) => id > after && services.authorizer.allowsQuietly(call.caller, "describe", "group", id))
@@ -36,12 +47,14 @@ export const localQueues = new NodeQuery("queues", async (node, { after, limit }
 });
 
 /** Only the leader of a partition knows why a write has failed. */
-export const deadLetterProblems = new NodeQuery(
+const deadLetterProblems = new NodeQuery(
   "dead-letter-problems",
-  ({ services }, id: string) => services.shares.stats().blocked.find(({ groupId }) => groupId === id)?.problem ?? null,
+  ({ services }: QueueSources, id: string) => services.shares.stats().blocked.find(({ groupId }) => groupId === id)?.problem ?? null,
 );
 
-export function queueRoutes(api: Api, history: History): void {
+export function queueRoutes(api: Api, node: QueueSources): void {
+  localQueues.serve(api, node);
+  deadLetterProblems.serve(api, node);
   api.add({
     method: "get",
     path: "/v1/queues",
@@ -58,10 +71,10 @@ export function queueRoutes(api: Api, history: History): void {
     answers: { 200: "A page of queues, also if nodes are missing" },
   }, async ({ query: { cursor, limit = DEFAULT_LIMIT }, ...call }) => {
     const wanted = { after: cursor === undefined ? "" : decodeCursor(cursor), limit: limit + 1 };
-    const { answers, missingNodes } = await localQueues.ask(history, wanted, call);
+    const { answers, missingNodes } = await localQueues.ask(node, wanted, call);
     const all = new Map([...answers.values()].flatMap(({ queues }) => queues).map((queue) => [queue.groupId, queue]));
     const { rows, nextCursor } = pageByText(all.values(), ({ groupId }) => groupId, { limit });
-    return { status: 200, body: { queues: rows, complete: coversAllShards(history.services, answers.values()), missingNodes, nextCursor } };
+    return { status: 200, body: { queues: rows, complete: coversAllShards(node.services, answers.values()), missingNodes, nextCursor } };
   });
 
   api.add({
@@ -76,7 +89,7 @@ export function queueRoutes(api: Api, history: History): void {
     answer: QueueDetail,
     answers: { 200: "The queue" },
     problems: [404],
-  }, async ({ params, ...call }) => ({ status: 200, body: await detailOf(history, params.group, call) }));
+  }, async ({ params, ...call }) => ({ status: 200, body: await detailOf(node, params.group, call) }));
 
   api.add({
     method: "put",
@@ -99,20 +112,20 @@ export function queueRoutes(api: Api, history: History): void {
     answers: { 200: "The queue existed", 201: "The new queue" },
     problems: [429, 507],
   }, async ({ params, body, ...call }) => {
-    const isNew = await ensureQueue(history.services, params.group, body, call);
-    return { status: isNew ? 201 : 200, body: await detailOf(history, params.group, call) };
+    const isNew = await ensureQueue(node.services, params.group, body, call);
+    return { status: isNew ? 201 : 200, body: await detailOf(node, params.group, call) };
   });
 }
 
-async function detailOf(history: History, id: string, call: Call): Promise<z.input<typeof QueueDetail>> {
-  const { services } = history;
+async function detailOf(node: QueueSources, id: string, call: Call): Promise<z.input<typeof QueueDetail>> {
+  const { services } = node;
   const state = await queueNamed(services, id, call);
   const visible = state.partitions.filter(visibleTopic(services.authorizer, call.caller));
-  await addAges(history, visible, READS_MAX, shortWait(services.io, call.deadline));
+  await addAges(node, visible, READS_MAX, shortWait(services.io, call.deadline));
   const { lockMs, deliveriesMax, backoffMs, backoffMaxMs, isDelayed } = services.shares.configOf(id);
   const members = services.groups.describeShareGroup(id).group?.members ?? [];
   const queue = queueView(services, state, call.caller);
-  const problems = queue.pendingDeadLetters ? (await deadLetterProblems.ask(history, id, call)).answers.values() : [];
+  const problems = queue.pendingDeadLetters ? (await deadLetterProblems.ask(node, id, call)).answers.values() : [];
   return {
     ...queue,
     deadLetterProblem: queue.deadLetterProblem ?? [...problems].find((problem) => problem !== null) ?? null,

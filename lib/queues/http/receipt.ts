@@ -2,7 +2,7 @@
  * A receipt names one delivery of a record, so that any node can acknowledge it. Its secret is the random member id that holds the lock.
  * The checksum only recognizes a receipt that is damaged or belongs to another group.
  */
-import type { PartitionId } from "../../broker/mod.ts";
+import type { PartitionId } from "../types.ts";
 import { hash, type Uuid } from "../../protocol/mod.ts";
 
 export interface Delivery extends PartitionId {

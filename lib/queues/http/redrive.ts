@@ -2,13 +2,15 @@
  * Sends dead letters back to their partitions, or discards them. The group reads its own dead-letter topic for this, and accepts a letter
  * only after its copy is durable. A failure in between repeats the copy.
  */
-import { type Call, type PartitionId, type Services, writeBatch } from "../../broker/mod.ts";
+import type { QueueServices } from "../services.ts";
+import type { PartitionId } from "../types.ts";
+import { type Call, writeBatch } from "../../broker/mod.ts";
 import { encodeBatch, kafkaError } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
 import type { QueueState } from "../lag.ts";
-import { BUCKET_WAIT_MS } from "../../search/http/partition_scan.ts";
-import { type PeekedRecord, sizeOf } from "../../search/records/peek.ts";
-import { Refused } from "../../http/api/status.ts";
+import { BUCKET_WAIT_MS } from "../../search/http/mod.ts";
+import { type PeekedRecord, sizeOf } from "../../search/records/mod.ts";
+import { Refused } from "../../http/api/mod.ts";
 import { factsOf, type Origin, Originals } from "./dead_letters.ts";
 import { Member, partitionsOf, RECORD_BYTES, type Taken } from "./member.ts";
 import { queueNamed } from "./queue.ts";
@@ -33,13 +35,13 @@ export class Redrive {
   /** Number of letters of other groups. */
   skipped = 0;
   readonly failures = new Map<string, { readonly partition: number; readonly offset: number; readonly problem: string }>();
-  readonly #services: Services;
+  readonly #services: QueueServices;
   readonly #queue: QueueState;
   readonly #call: Call;
   readonly #member: Member;
   readonly #discards: boolean;
 
-  constructor(services: Services, queue: QueueState, call: Call, action: "redrive" | "discard") {
+  constructor(services: QueueServices, queue: QueueState, call: Call, action: "redrive" | "discard") {
     this.#services = services;
     this.#queue = queue;
     this.#call = call;

@@ -1,17 +1,26 @@
 /** The operations of a worker: receive records of a queue, and acknowledge them. They keep no state, and run on any node. */
 import { z } from "@hono/zod-openapi";
 import { type Call, clientOf, type Outcome } from "../../broker/mod.ts";
-import type { RegistryServices } from "../../registry/mod.ts";
 import { SchemaDecoder } from "../../registry/records/mod.ts";
-import { problemOf } from "../../http/problem.ts";
-import { onGroup } from "../../http/api/access.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { count, field, groupId, offset, orNull, partitionIndex, text, topicName } from "../../http/api/params.ts";
-import { sizeOf } from "../../search/records/peek.ts";
-import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson } from "../../search/records/record_json.ts";
-import { ProblemBody } from "../../http/api/schemas.ts";
-import { kafkaProblem, Refused } from "../../http/api/status.ts";
-import { topicNamed } from "../../http/api/lookups/topic_schemas.ts";
+import { problemOf } from "../../http/mod.ts";
+import {
+  type Api,
+  count,
+  field,
+  groupId,
+  kafkaProblem,
+  offset,
+  onGroup,
+  orNull,
+  partitionIndex,
+  ProblemBody,
+  Refused,
+  text,
+  topicName,
+  topicNamed,
+} from "../../http/api/mod.ts";
+import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson, sizeOf } from "../../search/records/mod.ts";
+import type { QueueServices } from "../services.ts";
 import { acknowledgeEach, checkSharesAreOn, Member, partitionsOf, RECORD_BYTES, type Taken } from "./member.ts";
 import { deliveryOf, receiptOf } from "./receipt.ts";
 
@@ -64,12 +73,12 @@ const Acknowledged = z.object({
   ),
 }).openapi("Acknowledged");
 
-export function workerRoutes(api: Api, services: RegistryServices): void {
+export function workerRoutes(api: Api, services: QueueServices): void {
   receiveRoute(api, services);
   acknowledgeRoute(api, services);
 }
 
-function receiveRoute(api: Api, services: RegistryServices): void {
+function receiveRoute(api: Api, services: QueueServices): void {
   const polls = new LongPolls();
   api.add({
     method: "post",
@@ -113,7 +122,7 @@ function receiveRoute(api: Api, services: RegistryServices): void {
   });
 }
 
-async function shown(services: RegistryServices, group: string, taken: readonly Taken[], formats: z.output<typeof Receive>, call: Call) {
+async function shown(services: QueueServices, group: string, taken: readonly Taken[], formats: z.output<typeof Receive>, call: Call) {
   const decoders = new Map(formats.topics.map((topic) => [topic, SchemaDecoder.of(services, topic, call)]));
   const [records, unreadable] = [[], []] as [
     z.input<typeof ReceivedRecords>["records"],
@@ -163,7 +172,7 @@ export class LongPolls {
   }
 }
 
-function acknowledgeRoute(api: Api, services: RegistryServices): void {
+function acknowledgeRoute(api: Api, services: QueueServices): void {
   const topicsOf = (group: string, receipts: readonly string[]) => [
     ...new Set(receipts.flatMap((receipt) => {
       const delivery = deliveryOf(group, receipt);

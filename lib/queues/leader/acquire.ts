@@ -26,7 +26,7 @@ import type { Now } from "../../state/groups/mod.ts";
 import type { Claim, DeliveryWindow, Span } from "../../state/share/mod.ts";
 import { OffsetOutOfRange } from "../../storage/mod.ts";
 import type { SharePartition } from "./share_partition.ts";
-import type { ShareCall } from "../types.ts";
+import type { OperationCall } from "../../broker/mod.ts";
 
 /** Records that are delivered again can be far apart, and each needs a read. */
 const READS_MAX = 16;
@@ -63,7 +63,7 @@ export async function acquire(
   claim: Claim,
   batches: Uint8Array[],
   size: ResponseBytes,
-  call: ShareCall,
+  call: OperationCall,
   io: Io,
 ): Promise<void> {
   const isWanted = () => !call.isGone && share.now.mono < call.deadline.at && share.refresh() && share.hasLease;

@@ -23,9 +23,7 @@ import {
 import type { Partition } from "../../replication/types.ts";
 import { featureLevel, refused, type Result, type TopicImage } from "../../state/mod.ts";
 import type { RecordRange } from "../../state/share/mod.ts";
-import { NODE_CALLER } from "../../broker/call.ts";
-import { writeBatch } from "../../broker/operations/write_batch.ts";
-import type { Services } from "../../broker/services.ts";
+import { NODE_CALLER, type Services, writeBatch } from "../../broker/mod.ts";
 
 const TOPIC_FLAG = "errors.deadletterqueue.group.enable";
 const READ_BYTES = 256 * 1024;

@@ -19,13 +19,11 @@ import {
 } from "../../protocol/mod.ts";
 import type { Result } from "../../state/mod.ts";
 import type { Acknowledgement, Claim } from "../../state/share/mod.ts";
-import { kafkaErrorOf } from "../../broker/error_mapping.ts";
-import { firstBatchBytes } from "../../broker/fetch/fetch_read.ts";
+import { firstBatchBytes, kafkaErrorOf, nodeOperation, type OperationCall, type Outcome, outcome, SUCCESS } from "../../broker/mod.ts";
 import { acquire, bytesFor, type ResponseBytes } from "./acquire.ts";
-import { nodeOperation, outcome, SUCCESS } from "../../broker/forwarding/node_operation.ts";
 import { NOT_LEADER, notHeld, type SharePartition } from "./share_partition.ts";
 import { keptEnd, type SharePartitions } from "./share_partitions.ts";
-import type { Outcome, PartitionId, Received, ShareCall } from "../types.ts";
+import type { PartitionId, Received } from "../types.ts";
 
 const id = { topicId: uuid, partition: int32 };
 const inGroup = { groupId: string, partitions: array(id) };
@@ -139,7 +137,7 @@ export function leaderOperations(shares: SharePartitions) {
 type AcquireRequest = ReadStruct<typeof ACQUIRE.request>;
 
 /** Returns the partitions that have records or an error. */
-async function acquireAll(shares: SharePartitions, request: AcquireRequest, call: ShareCall): Promise<readonly Received[]> {
+async function acquireAll(shares: SharePartitions, request: AcquireRequest, call: OperationCall): Promise<readonly Received[]> {
   // Those in memory are looked up first. Otherwise one that was displaced a moment ago would displace the next, and so on.
   const known = request.partitions.map((id) => [shares.find(request.groupId, id)].find((share) => share?.refresh()));
   const opened = await Promise.all(request.partitions.map((id, at) => known[at] ? ok(known[at]) : shares.open(request.groupId, id)));
@@ -161,7 +159,7 @@ async function acquireAll(shares: SharePartitions, request: AcquireRequest, call
   }
 }
 
-async function acquireFrom({ services }: SharePartitions, ready: readonly SharePartition[], request: AcquireRequest, call: ShareCall) {
+async function acquireFrom({ services }: SharePartitions, ready: readonly SharePartition[], request: AcquireRequest, call: OperationCall) {
   const { fetchBudget, io, settings, traffic } = services;
   const confirmed = await Promise.all(ready.map((share) => share.confirmLease(call.deadline)));
   const rows = ready.filter((_, at) => !confirmed[at]).map(({ position }) => failed(position, NOT_LEADER));

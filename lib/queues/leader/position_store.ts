@@ -4,14 +4,21 @@ import { bytes, int32, int64, kafkaError, nullable, string, type Uuid, uuid } fr
 import type { SharePositionsReply } from "../../state/groups/mod.ts";
 import { refused, type Result, type TopicImage } from "../../state/mod.ts";
 import { encodeWindow, windowAt } from "../../state/share/mod.ts";
-import { NODE_CALLER } from "../../broker/call.ts";
-import { isUnexpected } from "../../broker/error_mapping.ts";
-import type { AnyHandler } from "../../broker/handler.ts";
-import { leaderOffsets } from "../../broker/operations/lag.ts";
-import { EARLIEST, LATEST } from "../../broker/operations/offset_lookup.ts";
-import type { Services } from "../../broker/services.ts";
-import { callUntil, type NodeOperation, nodeOperation, SUCCESS } from "../../broker/forwarding/node_operation.ts";
-import type { Outcome, PartitionId } from "../types.ts";
+import {
+  type AnyHandler,
+  callUntil,
+  EARLIEST,
+  isUnexpected,
+  LATEST,
+  leaderOffsets,
+  NODE_CALLER,
+  type NodeOperation,
+  nodeOperation,
+  type Outcome,
+  type Services,
+  SUCCESS,
+} from "../../broker/mod.ts";
+import type { PartitionId } from "../types.ts";
 
 /** Time limit for one request to the coordinator. */
 const STORE_MS = 5_000;

@@ -4,10 +4,9 @@
  */
 import { type Deadline, EXIT_SOFTWARE } from "../../io/mod.ts";
 import { type DeliveryWindow, encodeWindow } from "../../state/share/mod.ts";
-import type { Services } from "../../broker/services.ts";
-import { sleep, SUCCESS } from "../../broker/forwarding/node_operation.ts";
+import { type Outcome, type Services, SUCCESS } from "../../broker/mod.ts";
+import { sleep } from "./sleep.ts";
 import type { OpenPosition, PositionStore } from "./position_store.ts";
-import type { Outcome } from "../types.ts";
 
 const RETRY_MS = 100;
 /** A large state is written less often, so that one partition adds at most 4 MB/s to `__consumer_offsets`. */

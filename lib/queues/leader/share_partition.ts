@@ -15,13 +15,11 @@ import {
   type StoredWindow,
 } from "../../state/share/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
-import { confirmLeadership, type Leadership } from "../../broker/operations/leadership.ts";
-import type { Services } from "../../broker/services.ts";
+import { confirmLeadership, type Leadership, type Outcome, type Services } from "../../broker/mod.ts";
 import { writeDeadLetters } from "./dead_letters.ts";
-import { sleep } from "../../broker/forwarding/node_operation.ts";
+import { sleep } from "./sleep.ts";
 import type { OpenPosition, PositionStore } from "./position_store.ts";
 import { PositionWriter } from "./position_writer.ts";
-import type { Outcome } from "../types.ts";
 
 /** A share partition without locks leaves the memory after this time without a request. */
 const IDLE_MS = 60_000;

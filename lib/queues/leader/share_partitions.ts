@@ -5,13 +5,10 @@ import type { Uuid } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { refused, type Result } from "../../state/mod.ts";
 import { decodeWindow, noDeliveries, type StoredWindow, windowBelow } from "../../state/share/mod.ts";
-import { kafkaErrorOf } from "../../broker/error_mapping.ts";
-import { type Leadership, leadershipOf } from "../../broker/operations/leadership.ts";
-import type { Services } from "../../broker/services.ts";
-import { keyOf } from "../../broker/forwarding/node_operation.ts";
+import { kafkaErrorOf, type Leadership, leadershipOf, type Services } from "../../broker/mod.ts";
+import { keyOf, type PartitionId } from "../types.ts";
 import type { OpenPosition, PositionStore } from "./position_store.ts";
 import { NOT_LEADER, type ShareNode, SharePartition } from "./share_partition.ts";
-import type { PartitionId } from "../types.ts";
 
 /** Estimated memory of a share partition, and of an unfinished record that has a range of its own. */
 const PARTITION_BYTES = 8 * 1024;

@@ -4,17 +4,22 @@ import { ANONYMOUS, auditChange, type Call, isUnexpected } from "../../broker/mo
 import { InvariantBroken } from "../../base/mod.ts";
 import { stopIfBroken } from "../../io/mod.ts";
 import { InvalidSchema } from "../../formats/mod.ts";
-import type { RegistryServices } from "../mod.ts";
+import type { RegistryServices } from "../services.ts";
 import { errorResponse, MEDIA_TYPE, OnWriter, RegistryRequest, type Route, ROUTES, textResponse, UNSUPPORTED_ROUTES } from "../rest/mod.ts";
 import { RegistryError } from "../state/mod.ts";
 import { logOf } from "../../telemetry/mod.ts";
-import { HOW_TO_LOG_IN, loginRequired } from "../../http/callers/denial.ts";
-import { type App, forwardHttp, REGISTRY_PREFIX } from "../../http/forwarding.ts";
-import { browserGuard, type Site } from "../../http/callers/guard.ts";
-import { identify } from "../../http/callers/identity.ts";
-import { HTTP_PROBLEMS, type Problem } from "../../http/problem.ts";
-import { BODY_BYTES_MAX, BodyRefused, withBody } from "../../http/request_body.ts";
-import type { RequestEnv } from "../../http/requests_in_progress.ts";
+import { browserGuard, HOW_TO_LOG_IN, identify, loginRequired, type Site } from "../../http/callers/mod.ts";
+import {
+  type App,
+  BODY_BYTES_MAX,
+  BodyRefused,
+  forwardHttp,
+  HTTP_PROBLEMS,
+  type Problem,
+  REGISTRY_PREFIX,
+  type RequestEnv,
+  withBody,
+} from "../../http/mod.ts";
 
 /** Time limit of a request, including its retries during a failover. */
 const REQUEST_MS = 10_000;

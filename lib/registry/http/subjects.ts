@@ -2,7 +2,8 @@
 import { z } from "@hono/zod-openapi";
 import type { Call } from "../../broker/mod.ts";
 import { SCHEMA_TYPES } from "../../formats/mod.ts";
-import { type RegistryServices, SubjectAccess, topicOfSubject } from "../mod.ts";
+import type { RegistryServices } from "../services.ts";
+import { SubjectAccess } from "../subject_access.ts";
 import {
   COMPATIBILITY_LEVELS,
   referencedName,
@@ -12,16 +13,27 @@ import {
   type SchemaVersion,
   storedName,
   subjectWith,
+  topicOfSubject,
   versionOf,
   versionsOf,
 } from "../state/mod.ts";
-import { problemOf } from "../../http/problem.ts";
+import { problemOf } from "../../http/mod.ts";
 import { registryPoster } from "./app.ts";
-import type { Permission } from "../../http/api/access.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { nextCursor, pageByNumber, pageByText, pageQuery } from "../../http/api/paging.ts";
-import { count, field, flag, integerParam, subjectName, text } from "../../http/api/params.ts";
-import { Refused } from "../../http/api/status.ts";
+import {
+  type Api,
+  count,
+  field,
+  flag,
+  integerParam,
+  nextCursor,
+  pageByNumber,
+  pageByText,
+  pageQuery,
+  type Permission,
+  Refused,
+  subjectName,
+  text,
+} from "../../http/api/mod.ts";
 
 const VERSION_FIELDS = {
   version: count("Number of the version", 2),

@@ -1,4 +1,4 @@
-/** The routes of Confluent's REST API. `admin/registry_app.ts` serves them, with the logins and the forwarding of the HTTP API. */
+/** The routes of Confluent's REST API. `registry/http/app.ts` serves them, with the logins and the forwarding of the HTTP API. */
 import type { Route } from "./request.ts";
 import { SCHEMA_ROUTES } from "./schemas.ts";
 import { DELETE_CONTEXT, SERVER_ROUTES, UNSUPPORTED_PATHS } from "./server.ts";

@@ -1,5 +1,5 @@
 /** Compiles the regular expressions of a search with RE2, which matches in linear time. */
-import { expandedLength, foldsTooMuch, WIDE_RANGES_MAX } from "../../protocol/regex_cost.ts";
+import { expandedLength, foldsTooMuch, WIDE_RANGES_MAX } from "../../protocol/mod.ts";
 
 export const TERM_LENGTH_MAX = 256;
 /** Maximum number of instructions of a compiled expression. Matching takes up to one step for each instruction and byte. */

@@ -1,6 +1,5 @@
 /** The inputs, results and errors of filters. */
-import type { Int64 } from "../../protocol/int64.ts";
-import type { RecordHeader } from "../../protocol/records/mod.ts";
+import type { Int64, RecordHeader } from "../../protocol/mod.ts";
 
 export interface FilteredRecord {
   readonly partition: number;

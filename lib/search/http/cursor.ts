@@ -1,6 +1,6 @@
 /** The position of a search or tail in each partition. The client keeps it, so that any node can continue and no node stores anything. */
 import type { TopicImage } from "../../state/mod.ts";
-import { Refused } from "../../http/api/status.ts";
+import { Refused } from "../../http/api/mod.ts";
 
 /** The offsets of a partition that remain to be read. The leader fills in a missing bound. */
 export interface Range {

@@ -1,9 +1,10 @@
 /** Searches a range of one partition on its leader, forward or backward, in steps. */
 import { type Call, type ReadBatch, readWithTransactions, type Services, type TransactionOutcome } from "../../broker/mod.ts";
-import { forEachRecord, hasLogAppendTime, readBatchHeader, type RecordFilter, type RecordView } from "../../protocol/mod.ts";
-import { JSON_COPIES, parsedBytesOf } from "../../http/memory_use.ts";
+import type { RecordFilter } from "../filter/mod.ts";
+import { forEachRecord, hasLogAppendTime, readBatchHeader, type RecordView } from "../../protocol/mod.ts";
+import { JSON_COPIES, parsedBytesOf } from "../../http/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { Refused } from "../../http/api/status.ts";
+import { Refused } from "../../http/api/mod.ts";
 import type { PartDecoder } from "../records/part_decoder.ts";
 import { decodeRecord, headerCountOf, HEADERS_MAX, type PeekedRecord, recordsOf } from "../records/peek.ts";
 import type { ReadBuffer } from "../records/read_memory.ts";

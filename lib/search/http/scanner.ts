@@ -2,14 +2,13 @@
 import { type Call, isUnexpected, leaderOf, offsetAt } from "../../broker/mod.ts";
 import { InvariantBroken } from "../../base/mod.ts";
 import { type Cpu, createCpu, type Deadline, narrow } from "../../io/mod.ts";
-import { compileFilter, type Int64, InvalidFilter, type NodeId, type RecordFilter } from "../../protocol/mod.ts";
+import { compileFilter, InvalidFilter, type RecordFilter } from "../filter/mod.ts";
+import type { Int64, NodeId } from "../../protocol/mod.ts";
 import type { RegistryServices } from "../../registry/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import type { TopicImage } from "../../state/mod.ts";
-import { forwardHttp } from "../../http/forwarding.ts";
-import type { Problem } from "../../http/problem.ts";
-import { checkEndIsKnown, led } from "../../http/api/lookups/responsible_node.ts";
-import { Refused } from "../../http/api/status.ts";
+import { forwardHttp, type Problem } from "../../http/mod.ts";
+import { checkEndIsKnown, led, Refused } from "../../http/api/mod.ts";
 import { encodeCursor, type Range } from "./cursor.ts";
 import { BUCKET_WAIT_MS, PartitionScan, type ScanContext, SHOWN_BYTES } from "./partition_scan.ts";
 import { readableEnd } from "../records/peek.ts";

@@ -2,7 +2,7 @@
 import { type Call, clientOf } from "../../broker/mod.ts";
 import type { MemoryBudget } from "../../io/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
-import { Refused } from "../../http/api/status.ts";
+import { Refused } from "../../http/api/mod.ts";
 import { decodeCursor, encodeCursor, initialRanges, type Range } from "./cursor.ts";
 import { rankOf } from "./partition_scan.ts";
 import { matchBytesOf, type Scanned, type Scanner } from "./scanner.ts";

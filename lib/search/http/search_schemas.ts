@@ -1,7 +1,7 @@
 /** Parameters and responses of the operations that search and tail a topic. */
 import { z } from "@hono/zod-openapi";
-import { RECORD_PARTS, TERM_LENGTH_MAX } from "../../protocol/mod.ts";
-import { count, field, flag, int64Param, integerParam, OFFSET_MAX, partitionIndex, text } from "../../http/api/params.ts";
+import { RECORD_PARTS, TERM_LENGTH_MAX } from "../filter/mod.ts";
+import { count, field, flag, int64Param, integerParam, OFFSET_MAX, partitionIndex, text } from "../../http/api/mod.ts";
 import { fromBase64 } from "../records/payload.ts";
 import { READ_PARAMS, RECORD_FIELDS, transactionField } from "../records/record_json.ts";
 

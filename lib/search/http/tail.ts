@@ -2,8 +2,7 @@
 import type { Caller, Services } from "../../broker/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
-import { Refused } from "../../http/api/status.ts";
-import { topicNamed } from "../../http/api/lookups/topic_schemas.ts";
+import { Refused, topicNamed } from "../../http/api/mod.ts";
 import { checked, decodeCursor, encodeCursor, initialRanges, type Range } from "./cursor.ts";
 import type { Scanned, Scanner } from "./scanner.ts";
 import { merge, notesOf } from "./search.ts";

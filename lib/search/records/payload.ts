@@ -4,7 +4,7 @@
  */
 import { z } from "@hono/zod-openapi";
 import { jsonProblem } from "../../base/mod.ts";
-import { field, subjectName } from "../../http/api/params.ts";
+import { field, subjectName } from "../../http/api/mod.ts";
 
 export const FORMATS = ["text", "json", "hex", "base64"] as const;
 export type Format = typeof FORMATS[number];

@@ -18,7 +18,7 @@ import {
   type RecordView,
 } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
-import { Refused } from "../../http/api/status.ts";
+import { Refused } from "../../http/api/mod.ts";
 import { DECOMPRESSED_BYTES_MAX, NeedsMoreMemory } from "./read_memory.ts";
 
 export interface PeekedRecord {

@@ -2,7 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import { RECORD_DECODERS } from "../../formats/mod.ts";
 import { int64ToJson } from "../../protocol/mod.ts";
-import { field, int64, offset, orNull, text } from "../../http/api/params.ts";
+import { field, int64, offset, orNull, text } from "../../http/api/mod.ts";
 import { FORMATS, Payload, toPayload } from "./payload.ts";
 import type { PeekedRecord } from "./peek.ts";
 import type { DecodedPart, DecodedParts } from "../../registry/records/mod.ts";

@@ -1,7 +1,7 @@
 /**
  * The simulation of a complete broker (broker suite): one node, started like the executable, with clients that use the real wire protocol.
  */
-import { loadAdmin } from "../../admin/mod.ts";
+import { loadRoutes } from "../../node/mod.ts";
 import type { Plan, Suite } from "../plan.ts";
 import { Draws } from "../random.ts";
 import { consumerGroupSettings, GROUP_KINDS, withGroupProtocol } from "../workloads/groups.ts";
@@ -31,7 +31,7 @@ const DELAYS_PER_REQUEST = 9;
  * Preloads the modules that a broker normally imports on first use. Call this before a run: a run is synchronous and cannot wait for an
  * import.
  */
-export const loadBroker = loadAdmin;
+export const loadBroker = loadRoutes;
 
 /** Limits the network delay, so that a request on a new connection can meet the clients' timeouts. It takes three round trips. */
 function withTimeToConnect(knobs: Plan["knobs"], workloads: Plan["workloads"]): Plan["knobs"] {

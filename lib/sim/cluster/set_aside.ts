@@ -2,7 +2,7 @@
  * Checks the second row of the fault model (decision 95): each acknowledged record is still in its partition, or a node has set it aside
  * and `doctor` reports that. Call these functions when all nodes run and are in sync.
  */
-import { setAsideFacts, setAsideFindings } from "../../admin/mod.ts";
+import { setAsideFacts, setAsideFindings } from "../../diagnosis/mod.ts";
 import type { RunningNode } from "../../node/mod.ts";
 import { decodeBatch, forEachBatch, isControl, readBatchHeader } from "../../protocol/mod.ts";
 import type { LocalPartition } from "../../replication/mod.ts";

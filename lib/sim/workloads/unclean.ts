@@ -3,7 +3,7 @@
  * without transactions, read, and delete records. The topic is compacted or has a retention limit in some runs.
  * `cluster/unclean_elections.ts` determines which records may be lost. Sources: KIP-460, KIP-664.
  */
-import type { Finding } from "../../admin/mod.ts";
+import type { Finding } from "../../diagnosis/mod.ts";
 import { KafkaError, openAdmin, openCluster, openConsumer, type TopicPartition } from "../../client/mod.ts";
 import { ElectLeaders, errorName, type Infer } from "../../protocol/mod.ts";
 import type { RequestOutcome } from "../history.ts";

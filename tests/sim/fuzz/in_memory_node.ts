@@ -1,9 +1,10 @@
 /** Runs a complete node in memory. Sockets and HTTP requests are function calls; clock and timers are real. */
-import { HANDLERS, KafkaServer } from "../../../lib/broker/mod.ts";
+import { handlersWith, KafkaServer } from "../../../lib/broker/mod.ts";
 import { loadSettings, NodeSettings } from "../../../lib/config/mod.ts";
 import { createMemoryIo } from "../../../lib/io/memory/mod.ts";
 import type { HttpHandler, Io, Listener, Socket, SocketHandler } from "../../../lib/io/mod.ts";
 import { type RunningNode, startNode } from "../../../lib/node/mod.ts";
+import { QUEUE_HANDLERS } from "../../../lib/queues/mod.ts";
 import { FakeSocket } from "../../support/broker/fake_socket.ts";
 import { must } from "./target.ts";
 
@@ -56,7 +57,7 @@ export async function startInMemory(): Promise<InMemoryNode> {
   const node = await startNode({ io, config: new NodeSettings(given), directory: "memory", inMemory: true, topics });
   // A second server beside the node's own, because that one does not expose its statistics. Its connection limit is raised: a fast machine
   // checks more inputs per second than the default allows.
-  const server = new KafkaServer(node.services, HANDLERS, { limits: { acceptsPerSecondMax: 1_000_000 } });
+  const server = new KafkaServer(node.services, handlersWith(QUEUE_HANDLERS), { limits: { acceptsPerSecondMax: 1_000_000 } });
   await server.listen("PLAINTEXT", { host: "127.0.0.1", port: 9093 }, io.deadlines.in("fuzz", 10_000));
   return {
     fatal,

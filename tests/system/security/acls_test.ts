@@ -7,6 +7,7 @@ import { ANONYMOUS, type Caller, HANDLERS } from "../../../lib/broker/mod.ts";
 import { STANDARD_AUTHORIZER } from "../../../lib/config/security/acl_settings.ts";
 import { nextTurn } from "../../../lib/io/mod.ts";
 import * as protocol from "../../../lib/protocol/mod.ts";
+import { QUEUE_HANDLERS } from "../../../lib/queues/mod.ts";
 import { decodeSnapshot, encodeSnapshot } from "../../../lib/state/metadata/snapshot.ts";
 import type { MetadataState } from "../../../lib/state/metadata/state.ts";
 import { type AccessRecord, authorize } from "../../../lib/state/mod.ts";
@@ -101,7 +102,9 @@ async function change(...changes: AccessRecord[]): Promise<void> {
 
 test("the table of requests has every API that needs a permission", () => {
   const covered = new Set(aclRequests(new Map()).map(({ api }) => api.name));
-  expect(HANDLERS.map(({ api }) => api.name).filter((name) => !covered.has(name) && !OPEN_APIS.test(name))).toEqual([]);
+  expect([...HANDLERS, ...QUEUE_HANDLERS].map(({ api }) => api.name).filter((name) => !covered.has(name) && !OPEN_APIS.test(name))).toEqual(
+    [],
+  );
 });
 
 test.each([["directly", overSocket], ["forwarded", unchecked]])(

@@ -1,7 +1,8 @@
 /** Logins of the HTTP API, and its operations on users, ACLs and quotas. */
 import { describe, expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from "jose";
-import { FactCollector, openAdmin } from "../../../lib/admin/mod.ts";
+import { FactCollector } from "../../../lib/diagnosis/facts/fact_collector.ts";
+import { openAdmin } from "../../../lib/admin/mod.ts";
 import { publicPart } from "../../../lib/diagnosis/doctor/mod.ts";
 import { FINDING_IDS } from "../../../lib/diagnosis/findings/finding.ts";
 import { SESSION_MS } from "../../../lib/broker/security/login/sessions.ts";

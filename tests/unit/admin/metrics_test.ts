@@ -11,6 +11,7 @@ import {
   Produce,
   ZERO_UUID,
 } from "../../../lib/protocol/mod.ts";
+import { QUEUE_HANDLERS } from "../../../lib/queues/mod.ts";
 import { type Metric, METRICS } from "../../../lib/telemetry/contract.ts";
 import { Broker, Producer } from "../../../mod.ts";
 import { TestClient } from "../../support/node/client.ts";
@@ -214,7 +215,7 @@ describe("/metrics", () => {
 describe("errorCounterOf()", () => {
   test("finds the error fields of every API", () => {
     // Some APIs have one error at the top, such as ApiVersions. Most have one error for each item.
-    const blind = HANDLERS.filter(({ api }) => {
+    const blind = [...HANDLERS, ...QUEUE_HANDLERS].filter(({ api }) => {
       const counts = new Map<number, number>();
       errorCounterOf(api.response.fields, counts)(sample(api.response.fields));
       return counts.get(3) === undefined;

@@ -5,6 +5,7 @@ import { NotController } from "../../../lib/controller/mod.ts";
 import { InvariantBroken } from "../../../lib/base/mod.ts";
 import { Closed, DeadlineExceeded, IoFailed, Overloaded } from "../../../lib/io/mod.ts";
 import { kafkaError } from "../../../lib/protocol/mod.ts";
+import { QUEUE_HANDLERS } from "../../../lib/queues/mod.ts";
 import { CorruptLog, DiskFull, OffsetOutOfRange, StorageFailed } from "../../../lib/storage/errors.ts";
 
 const EXPECTED = [
@@ -58,7 +59,7 @@ describe("kafkaErrorOf()", () => {
   });
 
   test("apiFamilyOf() knows every supported API", () => {
-    const named = HANDLERS.map(({ api }) => [api.name, apiFamilyOf(api.key)] as const);
+    const named = [...HANDLERS, ...QUEUE_HANDLERS].map(({ api }) => [api.name, apiFamilyOf(api.key)] as const);
     expect(named.filter(([, family]) => family === "coordinator").map(([name]) => name).sort()).toEqual([
       "AddOffsetsToTxn",
       "AddPartitionsToTxn",

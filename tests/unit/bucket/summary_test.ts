@@ -1,6 +1,6 @@
 /** The summary of a bucket, and the commands that it suggests. */
 import { expect, test } from "bun:test";
-import { bucketSummary } from "../../../lib/admin/mod.ts";
+import { bucketSummary } from "../../../lib/bucket/summary.ts";
 import type { BucketContents, Deletion } from "../../../lib/bucket/mod.ts";
 import { restore } from "../../../lib/cli/bucket/restore.ts";
 import { parseCommand } from "../../../lib/cli/framework/parse.ts";

@@ -7,7 +7,7 @@ import { conditionOn, withCondition } from "../../../console/records/fields/cond
 import { fieldAt, isContainer } from "../../../console/records/fields/field.ts";
 import { parsePaths, type Path, pathText } from "../../../console/records/fields/path.ts";
 import { proposeColumns } from "../../../console/records/fields/survey.ts";
-import { compileFilter } from "../../../lib/protocol/mod.ts";
+import { compileFilter } from "../../../lib/search/filter/mod.ts";
 
 function payload(text: string, length = Infinity) {
   const bytes = Buffer.from(text);

@@ -1,11 +1,12 @@
 /** The pure part of the diagnosis: which facts lead to which findings. */
 import { expect, test } from "bun:test";
 import { addressReport, type Probe, type ProbedAddress, probeOf } from "../../../lib/diagnosis/doctor/addresses.ts";
-import { bucketNotes } from "../../../lib/bucket/findings.ts";
-import type { Answered, BrokerFacts, BucketFacts, ClusterFacts, MetadataFacts, QueueFacts } from "../../../lib/diagnosis/facts/facts.ts";
-import { RESTORING } from "../../../lib/diagnosis/facts/facts.ts";
+import { type BucketFacts, bucketNotes } from "../../../lib/bucket/findings.ts";
+import { FEATURE_RULES } from "../../../lib/node/features.ts";
+import type { QueueFacts } from "../../../lib/queues/findings.ts";
+import { type Answered, type BrokerFacts, type ClusterFacts, type MetadataFacts, RESTORING } from "../../../lib/diagnosis/facts/facts.ts";
 import { FINDING_IDS } from "../../../lib/diagnosis/findings/finding.ts";
-import { findingsOf } from "../../../lib/diagnosis/findings/rules.ts";
+import { findingsOf as findingsWith } from "../../../lib/diagnosis/findings/rules.ts";
 import { groupFindings } from "../../../lib/diagnosis/findings/groups.ts";
 import { TROUBLES } from "../../../lib/diagnosis/lag/trouble.ts";
 import { settingFacts } from "../../../lib/diagnosis/facts/setting_facts.ts";
@@ -28,7 +29,8 @@ const METADATA: MetadataFacts = {
   ...{ leaderless: NONE, lost: NONE, underMinInSync: NONE, underReplicated: NONE },
   ...{ singleReplica: { ...NONE, replicasWanted: 3 }, oldThrottles: NONE, unprotectedTopics: [] },
 };
-const HEALTHY: BrokerFacts = {
+type Facts = BrokerFacts & { readonly queues: QueueFacts };
+const HEALTHY: Facts = {
   unready: [],
   recentElections: 0,
   snapshotFailure: null,
@@ -50,16 +52,18 @@ const HEALTHY: BrokerFacts = {
   metadata: METADATA,
 };
 
+const findingsOf = (facts: ClusterFacts) => findingsWith(facts, FEATURE_RULES);
+
 type Node = ClusterFacts["nodes"][number];
 
-function node(id: number, broker: Partial<BrokerFacts> | null = {}, more: Partial<Answered["facts"]> = {}): Answered {
+function node(id: number, broker: Partial<Facts> | null = {}, more: Partial<Answered["facts"]> = {}): Answered {
   const facts = { wallMs: 0, unreachable: [], waitsFor: null, broker: broker === null ? null : { ...HEALTHY, ...broker }, ...more };
   return { kind: "answered", id, clockAheadMs: { min: 0, max: 0 }, facts };
 }
 const silent = (id: number): Node => ({ kind: "silent", id, cause: "no program listens there" });
 const cluster = (...nodes: Node[]): ClusterFacts => ({ nodeId: 1, nodes });
 /** Returns three nodes, of which the second has the given facts. */
-const second = (broker: Partial<BrokerFacts>) => cluster(node(1), node(2, broker), node(3));
+const second = (broker: Partial<Facts>) => cluster(node(1), node(2, broker), node(3));
 const unready = (code: Unready["code"]) => ({ unready: [{ code, message: "The node has a reason" }] });
 const newer = (metadata: Partial<MetadataFacts>) => ({ metadata: { ...METADATA, index: 11, ...metadata } });
 const cutFrom = (other: number) => ({ unreachable: [{ node: other, cause: "no response" }] });

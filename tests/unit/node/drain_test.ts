@@ -1,6 +1,7 @@
 /** Checks what clients and load balancers see while a node starts and stops. */
 import { expect, spyOn, test } from "bun:test";
-import { FactCollector, openAdmin } from "../../../lib/admin/mod.ts";
+import { FactCollector } from "../../../lib/diagnosis/facts/fact_collector.ts";
+import { openAdmin } from "../../../lib/admin/mod.ts";
 import { createMemoryIo } from "../../../lib/io/memory/mod.ts";
 import type { RunningNode } from "../../../lib/node/mod.ts";
 import { Metadata } from "../../../lib/protocol/mod.ts";

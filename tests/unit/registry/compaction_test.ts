@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { unpooled } from "../../../lib/io/mod.ts";
 import { decodeBatch } from "../../../lib/protocol/mod.ts";
-import { SchemaLog, schemaTopic } from "../../../lib/registry/mod.ts";
+import { SchemaLog } from "../../../lib/registry/topic/schema_log.ts";
+import { schemaTopic } from "../../../lib/registry/topic/schema_topic.ts";
 import type { NodeStorage } from "../../../lib/storage/mod.ts";
 import { batchOf, createOn, numbered, restOf, startNodes } from "../../support/registry/nodes.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { createEnvironment } from "../../../lib/search/filter/language.ts";
-import { compileFilter, type FilterTerms, type InvalidFilter } from "../../../lib/protocol/mod.ts";
+import { compileFilter, type FilterTerms, type InvalidFilter } from "../../../lib/search/filter/mod.ts";
 
 const ORDER =
   '{"id":9007199254740993,"total":9.50,"note":"a \\"1e999\\" é","paid":true,"items":[{"sku":"007"},{"sku":"008","count":3}],"gift":null,' +

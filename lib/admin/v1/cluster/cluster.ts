@@ -5,11 +5,8 @@ import type { FollowerLag } from "../../../replication/mod.ts";
 import type { BrokerImage, MetadataImage } from "../../../state/mod.ts";
 import { VERSION } from "../../../version.ts";
 import type { AdminContext } from "../../context.ts";
-import { onCluster } from "../../../http/api/access.ts";
-import { BucketHealth } from "../../../bucket/http/schemas.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { brokerParam, count, field, flag, orNull, text } from "../../../http/api/params.ts";
-import { brokerWithId } from "../../../http/api/lookups/topic_schemas.ts";
+import { type Api, brokerParam, brokerWithId, count, field, flag, onCluster, orNull, text } from "../../../http/api/mod.ts";
+import { BucketHealth } from "../../../bucket/http/mod.ts";
 
 const tag = "cluster";
 

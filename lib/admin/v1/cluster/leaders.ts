@@ -2,14 +2,26 @@
 import { z } from "@hono/zod-openapi";
 import { bestLog, isUnderReplicated, type MetadataImage, type PartitionToElect } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
-import { onCluster, visibleTopic } from "../../../http/api/access.ts";
-import { logStates } from "../../../http/api/lookups/log_states.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../../../http/api/paging.ts";
-import { field, flag, orNull, partitionIndex, topicName } from "../../../http/api/params.ts";
-import { ProblemBody } from "../../../http/api/schemas.ts";
-import { kafkaProblem, Refused } from "../../../http/api/status.ts";
-import { PartitionView, partitionView } from "../../../http/api/lookups/topic_schemas.ts";
+import {
+  type Api,
+  field,
+  flag,
+  kafkaProblem,
+  logStates,
+  nextCursor,
+  onCluster,
+  orNull,
+  pageByText,
+  pageQuery,
+  partitionIndex,
+  partitionSortKey,
+  PartitionView,
+  partitionView,
+  ProblemBody,
+  Refused,
+  topicName,
+  visibleTopic,
+} from "../../../http/api/mod.ts";
 
 const tag = "cluster";
 const PARTITIONS_AT_ONCE_MAX = 10_000;

@@ -3,11 +3,7 @@ import { z } from "@hono/zod-openapi";
 import { isUnexpected, type Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { nodeId } from "../../../protocol/mod.ts";
-import { onCluster } from "../../../http/api/access.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { brokerParam, count, field } from "../../../http/api/params.ts";
-import { shortWait } from "../../../http/api/short_wait.ts";
-import { Refused } from "../../../http/api/status.ts";
+import { type Api, brokerParam, count, field, onCluster, Refused, shortWait } from "../../../http/api/mod.ts";
 
 const tag = "cluster";
 

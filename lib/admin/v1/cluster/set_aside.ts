@@ -1,26 +1,28 @@
 /** Lists, reads and deletes the records that the nodes have set aside. Source: docs/decisions/95_set_aside.md. */
 import { z } from "@hono/zod-openapi";
 import type { Call } from "../../../broker/mod.ts";
-import { oldCopyWitnesses, reportedFiles } from "../../../diagnosis/findings/set_aside.ts";
-import type { History } from "../../../diagnosis/history/history.ts";
-import { onCluster, onTopic } from "../../../http/api/access.ts";
-import { missingNodes, NodeQuery } from "../../../http/api/node_query.ts";
-import type { Api } from "../../../http/api/operation.ts";
+import { oldCopyWitnesses, reportedFiles } from "../../../diagnosis/mod.ts";
 import {
+  type Api,
   brokerParam,
+  brokerWithId,
   count,
   field,
   flag,
   integerParam,
+  missingNodes,
+  NodeQuery,
   offset,
   OFFSET_MAX,
+  onCluster,
+  onTopic,
   partitionIndex,
+  type QueriedNode,
+  Refused,
   text,
   topicName,
-} from "../../../http/api/params.ts";
-import { withReadMemory } from "../../../search/records/read_memory.ts";
-import { Refused } from "../../../http/api/status.ts";
-import { brokerWithId } from "../../../http/api/lookups/topic_schemas.ts";
+} from "../../../http/api/mod.ts";
+import { withReadMemory } from "../../../search/records/mod.ts";
 
 const tag = "records";
 /** Maximum number of files in the answer of one node, and in one deletion. */
@@ -87,11 +89,11 @@ const localDeletion = new NodeQuery("set-aside-deletion", async ({ services: { s
 });
 
 /** Answers the questions of the node that has received a request. */
-export function setAsideParts(api: Api, history: History): void {
-  for (const query of [localFiles, localBatches, localDeletion]) query.serve(api, history);
+export function setAsideParts(api: Api, local: QueriedNode): void {
+  for (const query of [localFiles, localBatches, localDeletion]) query.serve(api, local);
 }
 
-export function setAsideRoutes(api: Api, history: History): void {
+export function setAsideRoutes(api: Api, local: QueriedNode): void {
   api.add({
     method: "get",
     path: "/v1/set-aside",
@@ -104,7 +106,7 @@ export function setAsideRoutes(api: Api, history: History): void {
     access: [onCluster("describe")],
     answer: SetAsideList,
     answers: { 200: "The files of all nodes" },
-  }, async ({ query, ...call }) => ({ status: 200, body: await listFiles(history, query.topic ?? null, call) }));
+  }, async ({ query, ...call }) => ({ status: 200, body: await listFiles(local, query.topic ?? null, call) }));
 
   api.add({
     method: "get",
@@ -123,7 +125,7 @@ export function setAsideRoutes(api: Api, history: History): void {
     answers: { 200: "About 500 KB of batches" },
     problems: [404, 507],
   }, async ({ params, query: { node, position = 0 }, ...call }) => {
-    const body = await localBatches.askOne(history, brokerWithId(node, history.services).id, { ...params, position }, call);
+    const body = await localBatches.askOne(local, brokerWithId(node, local.services).id, { ...params, position }, call);
     if (body === undefined) {
       throw new Refused("BROKER_NOT_AVAILABLE", `Node ${node} does not return the file: check that it runs, and its log`);
     }
@@ -133,11 +135,11 @@ export function setAsideRoutes(api: Api, history: History): void {
     return { status: 200, body };
   });
 
-  deletionRoute(api, history);
+  deletionRoute(api, local);
 }
 
-function deletionRoute(api: Api, history: History): void {
-  const { controller } = history.services;
+function deletionRoute(api: Api, local: QueriedNode): void {
+  const { controller } = local.services;
   api.add({
     method: "post",
     path: "/v1/set-aside/delete",
@@ -149,7 +151,7 @@ function deletionRoute(api: Api, history: History): void {
     access: [onCluster("alter")],
     audited: ({ body }) => ({ fileCount: body.ids.length, confirmsOldCopy: body.confirmsOldCopy ?? false }),
     loses: async ({ body, ...call }) => {
-      const { files, oldCopyWitnesses } = await listFiles(history, null, call);
+      const { files, oldCopyWitnesses } = await listFiles(local, null, call);
       const ids = new Set(body.ids);
       const chosen = [...new Map(files.filter(({ id }) => ids.has(id)).map((file) => [file.id, file])).values()];
       const recordCount = chosen.reduce((sum, file) => sum + file.recordCount, 0);
@@ -166,8 +168,8 @@ function deletionRoute(api: Api, history: History): void {
     problems: [507],
   }, async ({ body, ...call }) => {
     const witnesses = [...controller.image.oldCopyWitnesses];
-    if (body.confirmsOldCopy) checkNothingIsLeft(await listFiles(history, null, call), new Set(body.ids));
-    const { answers, missingNodes } = await localDeletion.ask(history, body, call);
+    if (body.confirmsOldCopy) checkNothingIsLeft(await listFiles(local, null, call), new Set(body.ids));
+    const { answers, missingNodes } = await localDeletion.ask(local, body, call);
     if (body.confirmsOldCopy && missingNodes.length === 0 && witnesses.length > 0) {
       await controller.setOldCopyWitnesses(witnesses, false, call.deadline);
     }
@@ -186,8 +188,8 @@ function checkNothingIsLeft({ files, isComplete, missingNodes }: z.input<typeof 
   }
 }
 
-async function listFiles(history: History, topic: string | null, call: Call): Promise<z.input<typeof SetAsideList>> {
-  const { answers, missingNodes } = await localFiles.ask(history, topic, call);
+async function listFiles(local: QueriedNode, topic: string | null, call: Call): Promise<z.input<typeof SetAsideList>> {
+  const { answers, missingNodes } = await localFiles.ask(local, topic, call);
   const files = [...answers].flatMap(([node, { files }]) => files.map(({ topicId: _, isLoss: __, ...file }) => ({ ...file, node })));
   files.sort((a, b) => a.topic === b.topic ? a.partition - b.partition || a.startOffset - b.startOffset : a.topic < b.topic ? -1 : 1);
   const all = [...answers.values()];

@@ -4,11 +4,7 @@ import { isUnexpected } from "../../../broker/mod.ts";
 import { nodeId } from "../../../protocol/mod.ts";
 import type { AdminContext } from "../../context.ts";
 import { stopObstacles } from "../../stop_check.ts";
-import { onCluster } from "../../../http/api/access.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { brokerParam, count, field, flag, text } from "../../../http/api/params.ts";
-import { shortWait } from "../../../http/api/short_wait.ts";
-import { Refused } from "../../../http/api/status.ts";
+import { type Api, brokerParam, count, field, flag, onCluster, Refused, shortWait, text } from "../../../http/api/mod.ts";
 
 const tag = "cluster";
 

@@ -2,11 +2,21 @@
 import { z } from "@hono/zod-openapi";
 import type { TopicImage } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
-import { onCluster } from "../../../http/api/access.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { decodeCursor, encodeCursor, nextCursor, pageQuery, unreadable } from "../../../http/api/paging.ts";
-import { count, field, partitionIndex, text, topicName } from "../../../http/api/params.ts";
-import { topicNamed } from "../../../http/api/lookups/topic_schemas.ts";
+import {
+  type Api,
+  count,
+  decodeCursor,
+  encodeCursor,
+  field,
+  nextCursor,
+  onCluster,
+  pageQuery,
+  partitionIndex,
+  text,
+  topicName,
+  topicNamed,
+  unreadable,
+} from "../../../http/api/mod.ts";
 
 /** A request begins no further part after this time. */
 const PAGE_MS = 1_000;

@@ -1,19 +1,32 @@
 /** Shows the lag of many groups at once, and the last hour of a group's lag. */
 import { z } from "@hono/zod-openapi";
-import type { Call, Services } from "../../../broker/mod.ts";
+import { type Call, localGroup } from "../../../broker/mod.ts";
 import { totalLag } from "../../../protocol/mod.ts";
-import type { History } from "../../../diagnosis/history/history.ts";
-import { localGroup } from "../../../broker/operations/group_members.ts";
-import { offsetsOfGroups, oldestMs, pacer, type Position, positionsOf } from "../../../diagnosis/lag/positions.ts";
-import { figuresOf, queueStates, queueTopics, unfinishedIn } from "../../../queues/lag.ts";
-import { isIgnored, TROUBLES } from "../../../diagnosis/lag/trouble.ts";
-import { onGroup, visibleTopic } from "../../../http/api/access.ts";
-import { missingNodes, NodeQuery } from "../../../http/api/node_query.ts";
-import { coveredShards, coversAllShards } from "../../../http/api/lookups/committed.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { decodeCursor, nextCursor, pageByText, pageQuery } from "../../../http/api/paging.ts";
-import { booleanParam, count, field, flag, groupId, integerParam, offset, partitionIndex, topicName } from "../../../http/api/params.ts";
-import { shortWait } from "../../../http/api/short_wait.ts";
+import { type History, isIgnored, offsetsOfGroups, oldestMs, pacer, type Position, positionsOf, TROUBLES } from "../../../diagnosis/mod.ts";
+import { figuresOf, type QueueServices, queueStates, queueTopics, unfinishedIn } from "../../../queues/mod.ts";
+import {
+  type Api,
+  booleanParam,
+  count,
+  coveredShards,
+  coversAllShards,
+  decodeCursor,
+  field,
+  flag,
+  groupId,
+  integerParam,
+  missingNodes,
+  nextCursor,
+  NodeQuery,
+  offset,
+  onGroup,
+  pageByText,
+  pageQuery,
+  partitionIndex,
+  shortWait,
+  topicName,
+  visibleTopic,
+} from "../../../http/api/mod.ts";
 import { Group, lagMs, TROUBLE_TEXT } from "./groups.ts";
 
 const tag = "groups";
@@ -81,14 +94,16 @@ interface Wanted {
   readonly limit: number;
 }
 
-export const groupLags = new NodeQuery("group-lags", localLags);
+const groupLags = new NodeQuery("group-lags", localLags);
 
-export const groupHistories = new NodeQuery("group-history", ({ lags, services }, groupId: string, { caller }) => {
+const groupHistories = new NodeQuery("group-history", ({ lags, services }: History, groupId: string, { caller }) => {
   const { topics, points } = lags.of(groupId);
   return topics.every((topic) => visibleTopic(services.authorizer, caller)({ topic })) ? points : [];
 });
 
-export function groupLagRoutes(api: Api, history: History): void {
+export function groupLagRoutes(api: Api, history: History<QueueServices>): void {
+  groupLags.serve(api, history);
+  groupHistories.serve(api, history);
   api.add({
     method: "get",
     path: "/v1/group-lags",
@@ -134,7 +149,7 @@ export function groupLagRoutes(api: Api, history: History): void {
 }
 
 /** Returns the groups of all nodes that are stuck or far behind, and that the caller may describe. */
-export async function troubledGroups(history: History, call: Call) {
+export async function troubledGroups(history: History<QueueServices>, call: Call) {
   const { answers } = await groupLags.ask(history, { topic: null, troubled: true, after: "", limit: LIMIT_MAX }, call);
   const groups = [...answers.values()].flatMap(({ groups }) => groups).sort((a, b) => a.groupId < b.groupId ? -1 : 1);
   return new Map(groups.flatMap(({ groupId, trouble }) => trouble ? [[groupId, trouble]] : []));
@@ -149,7 +164,7 @@ function worstTrouble({ lags }: History, groupId: string, rows: readonly Positio
 }
 
 /** `covered` has the partitions of the offsets topic of which no group is missing. */
-async function localLags(node: History, wanted: Wanted, call: Call) {
+async function localLags(node: History<QueueServices>, wanted: Wanted, call: Call) {
   const { services } = node;
   const covered = coveredShards(services);
   const { found, hasAll } = await localGroups(services, wanted.troubled ? { ...wanted, limit: Infinity } : wanted, call);
@@ -175,7 +190,7 @@ async function localLags(node: History, wanted: Wanted, call: Call) {
 }
 
 /** Returns the first wanted groups that this node coordinates, with their committed offsets. */
-async function localGroups(services: Services, { topic, troubled, after, limit }: Wanted, call: Call) {
+async function localGroups(services: QueueServices, { topic, troubled, after, limit }: Wanted, call: Call) {
   const { authorizer, groups } = services;
   const isVisible = visibleTopic(authorizer, call.caller);
   const listed = groups.listLoaded()

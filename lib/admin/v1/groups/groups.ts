@@ -2,36 +2,42 @@
 import { errorName, int64ToJson, ListGroups, totalLag } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
 import { type Call, LATEST, leaderOffsets, type PartitionName, type Services, withLag } from "../../../broker/mod.ts";
-import { checkPermission } from "../../../http/callers/denial.ts";
-import type { History } from "../../../diagnosis/history/history.ts";
-import { positionsOf } from "../../../diagnosis/lag/positions.ts";
-import { unfinishedIn } from "../../../queues/lag.ts";
-import { TROUBLES } from "../../../diagnosis/lag/trouble.ts";
-import { checkHasOffsets, committedOf, groupNamed, groupOf, isQueue } from "../../../http/api/lookups/committed.ts";
-import { applyReset, hasMembers, planReset } from "./reset.ts";
-import { onGroup, visibleTopic } from "../../../http/api/access.ts";
-import { lossOfOffsets, lossOfQueue, lossOfReset } from "./losses.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../../../http/api/paging.ts";
+import { checkPermission } from "../../../http/callers/mod.ts";
+import { type History, positionsOf, TROUBLES } from "../../../diagnosis/mod.ts";
+import { type QueueServices, unfinishedIn } from "../../../queues/mod.ts";
 import {
+  type Api,
+  checkHasOffsets,
+  committedOf,
   count,
   field,
   flag,
   groupId,
+  groupNamed,
+  groupOf,
   idPrefix,
   int64,
+  isQueue,
+  nextCursor,
   offset,
   OFFSET_MAX,
+  onGroup,
+  pageByText,
+  pageQuery,
   partitionIndex,
   partitionParam,
+  partitionSortKey,
+  Refused,
+  shortWait,
   text,
   topicName,
+  topicNamed,
   unsignedInt64,
-} from "../../../http/api/params.ts";
-import { queueNamed } from "../../../queues/http/queue.ts";
-import { shortWait } from "../../../http/api/short_wait.ts";
-import { Refused } from "../../../http/api/status.ts";
-import { topicNamed } from "../../../http/api/lookups/topic_schemas.ts";
+  visibleTopic,
+} from "../../../http/api/mod.ts";
+import { applyReset, hasMembers, planReset } from "./reset.ts";
+import { lossOfOffsets, lossOfQueue, lossOfReset } from "./losses.ts";
+import { queueNamed } from "../../../queues/http/mod.ts";
 
 const tag = "groups";
 const LIST_GROUPS_VERSION = 5;
@@ -167,7 +173,7 @@ export const ResetResult = z.object({
 export const DeletedOffsets = z.object({ groupId, topic: topicName, partitions }).openapi("DeletedOffsets");
 const DeletedGroup = z.object({ groupId }).openapi("DeletedGroup");
 
-export function groupRoutes(api: Api, sources: History): void {
+export function groupRoutes(api: Api, sources: History<QueueServices>): void {
   const { services } = sources;
   listGroupsRoute(api, services);
   getGroupRoute(api, services);
@@ -177,7 +183,7 @@ export function groupRoutes(api: Api, sources: History): void {
   resetGroupOffsetsRoute(api, services);
 }
 
-function listGroupsRoute(api: Api, services: Services): void {
+function listGroupsRoute(api: Api, services: QueueServices): void {
   api.add({
     method: "get",
     path: "/v1/groups",
@@ -211,7 +217,7 @@ function listGroupsRoute(api: Api, services: Services): void {
   });
 }
 
-function getGroupRoute(api: Api, services: Services): void {
+function getGroupRoute(api: Api, services: QueueServices): void {
   api.add({
     method: "get",
     path: "/v1/groups/{group}",
@@ -251,7 +257,7 @@ function getGroupRoute(api: Api, services: Services): void {
   });
 }
 
-function deleteGroupRoute(api: Api, services: Services): void {
+function deleteGroupRoute(api: Api, services: QueueServices): void {
   api.add({
     method: "delete",
     path: "/v1/groups/{group}",
@@ -279,7 +285,7 @@ function deleteGroupRoute(api: Api, services: Services): void {
   });
 }
 
-function listGroupOffsetsRoute(api: Api, sources: History): void {
+function listGroupOffsetsRoute(api: Api, sources: History<QueueServices>): void {
   const { services } = sources;
   api.add({
     method: "get",
@@ -327,7 +333,7 @@ function listGroupOffsetsRoute(api: Api, sources: History): void {
   });
 }
 
-function deleteGroupOffsetsRoute(api: Api, services: Services): void {
+function deleteGroupOffsetsRoute(api: Api, services: QueueServices): void {
   api.add({
     method: "delete",
     path: "/v1/groups/{group}/offsets",
@@ -366,7 +372,7 @@ function deleteGroupOffsetsRoute(api: Api, services: Services): void {
   });
 }
 
-function resetGroupOffsetsRoute(api: Api, services: Services): void {
+function resetGroupOffsetsRoute(api: Api, services: QueueServices): void {
   api.add({
     method: "post",
     path: "/v1/groups/{group}/offsets/reset",

@@ -1,9 +1,8 @@
 /** Describes the positions that a consumer group loses when its offsets are deleted or reset. */
 import { type Call, NODE_CALLER, type PartitionName, type Services } from "../../../broker/mod.ts";
-import type { QueueState } from "../../../queues/lag.ts";
-import { committedOf } from "../../../http/api/lookups/committed.ts";
+import type { QueueState } from "../../../queues/mod.ts";
+import { committedOf, counted, topicsText } from "../../../http/api/mod.ts";
 import type { ResetStep } from "./reset.ts";
-import { counted, topicsText } from "../../../http/api/losses/words.ts";
 
 /** Returns null if the group has none of the offsets. Also counts offsets in topics that the caller may not describe. */
 export async function lossOfOffsets(

@@ -4,10 +4,8 @@
  */
 import { type Call, EARLIEST, LATEST, leaderOffsets, type PartitionName, type Services } from "../../../broker/mod.ts";
 import { errorName, type Int64, OffsetCommit, resetOffset, type ResetPosition, type ResetTarget } from "../../../protocol/mod.ts";
-import type { FieldError } from "../../../http/problem.ts";
-import { Refused } from "../../../http/api/status.ts";
-import { topicNamed } from "../../../http/api/lookups/topic_schemas.ts";
-import { committedOf } from "../../../http/api/lookups/committed.ts";
+import type { FieldError } from "../../../http/mod.ts";
+import { committedOf, Refused, topicNamed } from "../../../http/api/mod.ts";
 
 const OFFSET_COMMIT_VERSION = 10;
 

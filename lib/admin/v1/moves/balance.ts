@@ -6,11 +6,8 @@ import type { Planned } from "../../../controller/mod.ts";
 import { type NodeId, nodeId } from "../../../protocol/mod.ts";
 import { MOVE_REASONS, type Result, Spread } from "../../../state/mod.ts";
 import type { AdminContext } from "../../context.ts";
-import { onCluster } from "../../../http/api/access.ts";
+import { type Api, count, field, flag, onCluster, partitionIndex, Refused, text, topicName } from "../../../http/api/mod.ts";
 import { lossOfRemoval } from "./losses.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { count, field, flag, partitionIndex, text, topicName } from "../../../http/api/params.ts";
-import { Refused } from "../../../http/api/status.ts";
 
 const tag = "cluster";
 const id = field(z.int().min(0).max(2 ** 31 - 1), "Id of the node", 4);

@@ -3,8 +3,7 @@ import { z } from "@hono/zod-openapi";
 import type { Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { isMoving, moveObstacle, newReplicas, originalReplicas, targetReplicas, type TopicImage } from "../../../state/mod.ts";
-import { logStates } from "../../../http/api/lookups/log_states.ts";
-import { count, field, partitionIndex, topicName } from "../../../http/api/params.ts";
+import { count, field, logStates, partitionIndex, topicName } from "../../../http/api/mod.ts";
 
 const nodes = (description: string, example: number[]) => field(z.array(z.int().min(0)), description, example);
 

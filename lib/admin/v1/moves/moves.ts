@@ -3,15 +3,27 @@ import { z } from "@hono/zod-openapi";
 import type { Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { isMoving, movesForReplicationFactor, type Reassignment, targetReplicas } from "../../../state/mod.ts";
-import { onCluster } from "../../../http/api/access.ts";
+import {
+  type Api,
+  count,
+  field,
+  kafkaProblem,
+  nextCursor,
+  onCluster,
+  orNull,
+  pageByText,
+  pageQuery,
+  partitionIndex,
+  partitionParam,
+  partitionSortKey,
+  ProblemBody,
+  Refused,
+  topicName,
+  topicNamed,
+  validateOnly,
+} from "../../../http/api/mod.ts";
 import { lossOfMoves } from "./losses.ts";
 import { Move, moveProgress } from "./move_progress.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByText, pageQuery, partitionSortKey } from "../../../http/api/paging.ts";
-import { count, field, orNull, partitionIndex, partitionParam, topicName, validateOnly } from "../../../http/api/params.ts";
-import { ProblemBody } from "../../../http/api/schemas.ts";
-import { kafkaProblem, Refused } from "../../../http/api/status.ts";
-import { topicNamed } from "../../../http/api/lookups/topic_schemas.ts";
 
 const tag = "topics";
 const MOVES_AT_ONCE_MAX = 10_000;

@@ -16,15 +16,26 @@ import {
   type Services,
   TOO_MANY_FAULTS,
 } from "../../../broker/mod.ts";
+import {
+  type Api,
+  count,
+  field,
+  flag,
+  groupId,
+  integerParam,
+  missingNodes,
+  NodeQuery,
+  onCluster,
+  OnOtherNode,
+  partitionIndex,
+  type QueriedNode,
+  Refused,
+  text,
+  topicName,
+} from "../../../http/api/mod.ts";
 import { stopIfBroken } from "../../../io/mod.ts";
 import { nodeId as toNodeId } from "../../../protocol/mod.ts";
-import type { History } from "../../../diagnosis/history/history.ts";
-import { problem, problemOf } from "../../../http/problem.ts";
-import { onCluster } from "../../../http/api/access.ts";
-import { missingNodes, NodeQuery } from "../../../http/api/node_query.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { count, field, flag, groupId, integerParam, partitionIndex, text, topicName } from "../../../http/api/params.ts";
-import { OnOtherNode, Refused } from "../../../http/api/status.ts";
+import { problem, problemOf } from "../../../http/mod.ts";
 
 const tag = "faults";
 export const FAULTS_TAG = { name: tag, description: "Faults for single Kafka requests, for tests" };
@@ -65,7 +76,7 @@ export const NewFault = Fault.extend({ missingNodes }).openapi("NewFault");
 export const FaultList = z.object({ faults: field(z.array(Fault), "The faults of all nodes", []), missingNodes }).openapi("FaultList");
 const Removal = z.object({ missingNodes }).openapi("FaultRemoval");
 
-const setOf = ({ services }: History) => services.faults!;
+const setOf = ({ services }: QueriedNode) => services.faults!;
 const shown = ({ id, options, hitCount, hits }: RequestFault) => ({ id, options, hitCount, hits });
 
 const copy = new NodeQuery("fault-copy", (node, { id, options, owner }: { id: string; options: FaultOptions; owner: number }) => {
@@ -85,7 +96,7 @@ const removal = new NodeQuery("fault-removal", (node, id: string | null) => {
   return null;
 });
 
-function ownerOf(node: History, id: string, owner: number): FaultOwner {
+function ownerOf(node: QueriedNode, id: string, owner: number): FaultOwner {
   const { io } = node.services;
   const ask = <Question, Answer>(query: NodeQuery<Question, Answer>, question: Question) =>
     query.askOne(node, toNodeId(owner), question, { caller: NODE_CALLER, deadline: io.deadlines.in("admin.faults", OWNER_MS) })
@@ -103,13 +114,13 @@ function ownerOf(node: History, id: string, owner: number): FaultOwner {
 }
 
 /** Adds what other nodes ask this one. */
-export function faultParts(api: Api, node: History): void {
+export function faultParts(api: Api, node: QueriedNode): void {
   if (!node.services.settings.adminFaultsEnable) return;
   for (const query of [copy, claim, report, owned, others, removal]) query.serve(api, node);
   ownerRoutes(api, node);
 }
 
-export function faultRoutes(api: Api, node: History): void {
+export function faultRoutes(api: Api, node: QueriedNode): void {
   if (!node.services.settings.adminFaultsEnable) {
     api.app.all("/v1/faults/*", () => problem("not-found", 'Faults for tests are off: start the broker with "--faults"'));
     return;
@@ -172,7 +183,7 @@ function add({ controller, faults, io, nodeId }: Services, options: FaultOptions
 }
 
 /** Adds the operation that runs on the owner of a fault. */
-function ownerRoutes(api: Api, node: History): void {
+function ownerRoutes(api: Api, node: QueriedNode): void {
   const { io } = node.services;
   api.add({
     method: "get",

@@ -1,11 +1,7 @@
 /** Returns the latest log lines of a node, for users who cannot read its standard error. */
 import { z } from "@hono/zod-openapi";
 import type { AdminContext } from "../../context.ts";
-import { onCluster } from "../../../http/api/access.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { field, integerParam, text } from "../../../http/api/params.ts";
-import { OnOtherNode } from "../../../http/api/status.ts";
-import { brokerWithId } from "../../../http/api/lookups/topic_schemas.ts";
+import { type Api, brokerWithId, field, integerParam, onCluster, OnOtherNode, text } from "../../../http/api/mod.ts";
 
 export const Logs = z.object({
   lines: field(

@@ -3,10 +3,20 @@ import { z } from "@hono/zod-openapi";
 import type { ConnectionState } from "../../../broker/mod.ts";
 import { formatAddress } from "../../../config/mod.ts";
 import type { AdminContext } from "../../context.ts";
-import { onCluster } from "../../../http/api/access.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByNumber, pageByText, pageQuery, partitionSortKey } from "../../../http/api/paging.ts";
-import { count, field, partitionIndex, text, topicName } from "../../../http/api/params.ts";
+import {
+  type Api,
+  count,
+  field,
+  nextCursor,
+  onCluster,
+  pageByNumber,
+  pageByText,
+  pageQuery,
+  partitionIndex,
+  partitionSortKey,
+  text,
+  topicName,
+} from "../../../http/api/mod.ts";
 
 const tag = "node";
 

@@ -5,8 +5,8 @@ import type { RecordPart } from "../../../formats/mod.ts";
 import type { RecordHeader } from "../../../protocol/mod.ts";
 import type { RegistryServices } from "../../../registry/mod.ts";
 import { CannotEncode, SchemaEncoder } from "../../../registry/records/mod.ts";
-import { Refused } from "../../../http/api/status.ts";
-import { fromPayload, type GivenKeyOrValue } from "../../../search/records/payload.ts";
+import { Refused } from "../../../http/api/mod.ts";
+import { fromPayload, type GivenKeyOrValue } from "../../../search/records/mod.ts";
 
 /** Limit for one request. Default values can make a record much larger than its JSON. */
 const ENCODED_BYTES_MAX = 4 * 1024 * 1024;

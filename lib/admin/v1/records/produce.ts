@@ -6,8 +6,8 @@ import { type Call, leaderOf, type Services, writeBatch } from "../../../broker/
 import { murmur2, partitionOfHash } from "../../../client/mod.ts";
 import { type CompressionType, encodeBatch, type Int64, type KafkaErrorName, type RecordHeader } from "../../../protocol/mod.ts";
 import type { TopicImage } from "../../../state/mod.ts";
-import type { FieldError } from "../../../http/problem.ts";
-import { Refused } from "../../../http/api/status.ts";
+import type { FieldError } from "../../../http/mod.ts";
+import { Refused } from "../../../http/api/mod.ts";
 
 export interface RecordToProduce {
   readonly partition: number | null;

@@ -5,33 +5,45 @@ import type { Deadline } from "../../../io/mod.ts";
 import { COMPRESSION_TYPES, type CompressionType, type Int64, int64ToJson } from "../../../protocol/mod.ts";
 import type { RegistryServices } from "../../../registry/mod.ts";
 import type { Partition } from "../../../replication/types.ts";
-import { JSON_COPIES } from "../../../http/memory_use.ts";
-import { checkEndIsKnown, led } from "../../../http/api/lookups/responsible_node.ts";
-import { onTopic } from "../../../http/api/access.ts";
-import type { Api } from "../../../http/api/operation.ts";
+import { JSON_COPIES } from "../../../http/mod.ts";
 import {
+  type Api,
+  checkEndIsKnown,
   field,
   int64,
   int64Param,
   integerParam,
+  kafkaProblem,
+  led,
   offset,
   OFFSET_MAX,
+  onTopic,
   orNull,
   partitionIndex,
   partitionParam,
+  ProblemBody,
+  Refused,
+  statusOf,
   topicName,
+  topicNamed,
   unsignedInt64,
-} from "../../../http/api/params.ts";
-import { partDecoder } from "../../../search/records/part_decoder.ts";
+} from "../../../http/api/mod.ts";
+import {
+  decodedBytesOf,
+  fromPayload,
+  GivenKeyOrValue,
+  GivenPayload,
+  partDecoder,
+  peek,
+  READ_PARAMS,
+  readableEnd,
+  RECORD_FIELDS,
+  recordJson,
+  transactionField,
+  withReadMemory,
+} from "../../../search/records/mod.ts";
 import { partEncoder } from "./part_encoder.ts";
-import { fromPayload, GivenKeyOrValue, GivenPayload } from "../../../search/records/payload.ts";
-import { peek, readableEnd } from "../../../search/records/peek.ts";
 import { produceRecords, type RecordToProduce } from "./produce.ts";
-import { withReadMemory } from "../../../search/records/read_memory.ts";
-import { decodedBytesOf, READ_PARAMS, RECORD_FIELDS, recordJson, transactionField } from "../../../search/records/record_json.ts";
-import { ProblemBody } from "../../../http/api/schemas.ts";
-import { kafkaProblem, Refused, statusOf } from "../../../http/api/status.ts";
-import { topicNamed } from "../../../http/api/lookups/topic_schemas.ts";
 
 const tag = "records";
 const LIMIT = 20;

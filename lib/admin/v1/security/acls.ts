@@ -14,13 +14,20 @@ import {
   WILDCARD,
 } from "../../../protocol/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import { onCluster } from "../../../http/api/access.ts";
+import {
+  type Api,
+  counted,
+  field,
+  flag,
+  nextCursor,
+  onCluster,
+  orNull,
+  pageByText,
+  pageQuery,
+  Refused,
+  someOf,
+} from "../../../http/api/mod.ts";
 import { changeAccess, requireCurrentMetadata } from "./change_access.ts";
-import { counted, someOf } from "../../../http/api/losses/words.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByText, pageQuery } from "../../../http/api/paging.ts";
-import { field, flag, orNull } from "../../../http/api/params.ts";
-import { Refused } from "../../../http/api/status.ts";
 
 const tag = "security";
 const ACLS_AT_ONCE_MAX = 1_000;

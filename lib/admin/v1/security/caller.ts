@@ -3,11 +3,9 @@ import { type OpenAPIHono, z } from "@hono/zod-openapi";
 import { auditChange, groupsIn, type LoggedIn, NO_GROUPS, type Services } from "../../../broker/mod.ts";
 import { isHttpRestricted } from "../../../config/mod.ts";
 import { ACL_OPERATIONS, STRING_BYTES_MAX } from "../../../protocol/mod.ts";
-import { problemOf } from "../../../http/problem.ts";
-import { closeSession, openSession, PEER_SESSIONS_PATH, sessionCookie } from "../../../http/callers/session_cookie.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { count, field, flag, text } from "../../../http/api/params.ts";
-import { Refused } from "../../../http/api/status.ts";
+import { problemOf } from "../../../http/mod.ts";
+import { closeSession, openSession, PEER_SESSIONS_PATH, sessionCookie } from "../../../http/callers/mod.ts";
+import { type Api, count, field, flag, Refused, text } from "../../../http/api/mod.ts";
 
 const common = { tag: "security", access: "everyone", skipsMetadataUpdate: true, worksReadOnly: true } as const;
 const RESOURCES_MAX = 500;

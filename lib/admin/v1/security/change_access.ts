@@ -2,7 +2,7 @@
 import type { Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import type { AccessRecord } from "../../../state/mod.ts";
-import { Refused } from "../../../http/api/status.ts";
+import { Refused } from "../../../http/api/mod.ts";
 
 /** Applies all changes or none. @throws {Refused} */
 export async function changeAccess({ controller }: Services, changes: readonly AccessRecord[], deadline: Deadline): Promise<void> {

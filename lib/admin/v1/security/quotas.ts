@@ -2,11 +2,8 @@
 import { z } from "@hono/zod-openapi";
 import type { Services } from "../../../broker/mod.ts";
 import { entityKey, QUOTA_KEYS, type QuotaEntity, type QuotaKey } from "../../../state/mod.ts";
-import { onCluster } from "../../../http/api/access.ts";
+import { type Api, field, nextCursor, onCluster, pageByText, pageQuery } from "../../../http/api/mod.ts";
 import { changeAccess } from "./change_access.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByText, pageQuery } from "../../../http/api/paging.ts";
-import { field } from "../../../http/api/params.ts";
 
 const tag = "security";
 

@@ -3,13 +3,9 @@ import { z } from "@hono/zod-openapi";
 import { PASSWORD_LENGTH_MAX, passwordChanges, type Services, USER_NAME_LENGTH_MAX } from "../../../broker/mod.ts";
 import { SCRAM_MECHANISMS } from "../../../protocol/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import { problemOf } from "../../../http/problem.ts";
-import { onCluster } from "../../../http/api/access.ts";
+import { problemOf } from "../../../http/mod.ts";
+import { type Api, field, nextCursor, onCluster, pageByText, pageQuery, Refused } from "../../../http/api/mod.ts";
 import { changeAccess, requireCurrentMetadata } from "./change_access.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByText, pageQuery } from "../../../http/api/paging.ts";
-import { field } from "../../../http/api/params.ts";
-import { Refused } from "../../../http/api/status.ts";
 
 const tag = "security";
 

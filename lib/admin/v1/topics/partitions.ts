@@ -2,15 +2,27 @@
 import { int64ToJson } from "../../../protocol/mod.ts";
 import { z } from "@hono/zod-openapi";
 import { deleteRecordsBefore, LATEST, type PartitionName, type Services } from "../../../broker/mod.ts";
-import { checkEndIsKnown, led } from "../../../http/api/lookups/responsible_node.ts";
+import {
+  type Api,
+  checkEndIsKnown,
+  count,
+  field,
+  int64,
+  led,
+  lossOfRecords,
+  nextCursor,
+  offset,
+  OFFSET_MAX,
+  onTopic,
+  pageByNumber,
+  pageQuery,
+  partitionIndex,
+  partitionParam,
+  Refused,
+  topicName,
+  topicNamed,
+} from "../../../http/api/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import { onTopic } from "../../../http/api/access.ts";
-import { lossOfRecords } from "../../../http/api/losses/records.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByNumber, pageQuery } from "../../../http/api/paging.ts";
-import { count, field, int64, offset, OFFSET_MAX, partitionIndex, partitionParam, topicName } from "../../../http/api/params.ts";
-import { Refused } from "../../../http/api/status.ts";
-import { topicNamed } from "../../../http/api/lookups/topic_schemas.ts";
 
 const params = { topic: topicName, partition: partitionParam };
 

@@ -3,27 +3,37 @@ import { z } from "@hono/zod-openapi";
 import { invariant } from "../../../base/mod.ts";
 import { targetReplicas, type TopicImage } from "../../../state/mod.ts";
 import { type Call, type Services, topicChanges } from "../../../broker/mod.ts";
-import { checkPermission } from "../../../http/callers/denial.ts";
-import { onTopic } from "../../../http/api/access.ts";
-import { type LogStates, logStates } from "../../../http/api/lookups/log_states.ts";
-import { lossOfTopic } from "../../../http/api/losses/records.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByNumber, pageByText, pageQuery, type PageRequest } from "../../../http/api/paging.ts";
-import { booleanParam, field, orNull, topicName, validateOnly } from "../../../http/api/params.ts";
-import { ProblemBody } from "../../../http/api/schemas.ts";
-import { kafkaProblem, Refused } from "../../../http/api/status.ts";
+import { checkPermission } from "../../../http/callers/mod.ts";
 import {
+  type Api,
+  booleanParam,
   configValues,
+  field,
+  kafkaProblem,
+  type LogStates,
+  logStates,
+  lossOfTopic,
   NewTopic,
+  nextCursor,
+  onTopic,
+  orNull,
+  pageByNumber,
+  pageByText,
+  pageQuery,
+  type PageRequest,
   PartitionView,
   partitionView,
+  ProblemBody,
+  Refused,
   repeatedNames,
   toNewTopic,
+  topicName,
   topicNamed,
   TopicSummary,
   topicSummary,
+  validateOnly,
   WantedTopic,
-} from "../../../http/api/lookups/topic_schemas.ts";
+} from "../../../http/api/mod.ts";
 
 const TOPICS_AT_ONCE_MAX = 1_000;
 const tag = "topics";

@@ -1,15 +1,23 @@
 /** Lists and aborts transactions that are open in a partition, but forgotten by their coordinator. Source: KIP-664. */
 import { z } from "@hono/zod-openapi";
 import { type Call, NODE_CALLER, type Services } from "../../../broker/mod.ts";
+import {
+  type Api,
+  count,
+  field,
+  integerParam,
+  missingNodes,
+  NodeQuery,
+  offset,
+  onCluster,
+  partitionIndex,
+  type QueriedNode,
+  Refused,
+  text,
+  topicName,
+} from "../../../http/api/mod.ts";
 import { DescribeTransactions, errorName, TRANSACTIONS_TOPIC, WriteTxnMarkers } from "../../../protocol/mod.ts";
-import { IDLE_TRANSACTION_MS } from "../../../diagnosis/facts/facts.ts";
-import { idleTransactions } from "../../../diagnosis/facts/idle_transactions.ts";
-import type { History } from "../../../diagnosis/history/history.ts";
-import { onCluster } from "../../../http/api/access.ts";
-import { missingNodes, NodeQuery } from "../../../http/api/node_query.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { count, field, integerParam, offset, partitionIndex, text, topicName } from "../../../http/api/params.ts";
-import { Refused } from "../../../http/api/status.ts";
+import { IDLE_TRANSACTION_MS, idleTransactions } from "../../../diagnosis/mod.ts";
 import { checkListed, listedIds } from "./transactions.ts";
 
 const tag = "transactions";
@@ -39,12 +47,14 @@ export const HangingTransactions = z.object({
 const Abort = z.strictObject(identity).openapi("AbortHangingTransaction");
 const Aborted = z.object({ result: text("`aborted`, or `no hanging transaction`", "aborted") }).openapi("AbortedHangingTransaction");
 
-export const openTransactions = new NodeQuery(
+const openTransactions = new NodeQuery(
   "open-transactions",
   ({ services }, idleMs: number) => idleTransactions(services, idleMs).sort((a, b) => a.lastWriteMs - b.lastWriteMs).slice(0, PER_NODE_MAX),
 );
 
-export function hangingTransactionRoutes(api: Api, node: History): void {
+export function hangingTransactionRoutes(api: Api, node: QueriedNode): void {
+  openTransactions.serve(api, node);
+  if (api.isForwarded) return;
   const form = { min: 0, max: Number.MAX_SAFE_INTEGER, default: IDLE_TRANSACTION_MS, example: 900_000 };
   api.add({
     method: "get",
@@ -93,7 +103,7 @@ const keyOf = (one: { readonly topic: string; readonly partition: number; readon
   `${one.producerId}/${one.topic}/${one.partition}`;
 
 /** Returns the transaction if it hangs, or null. @throws {Refused} if the leader of its partition does not respond. */
-async function hangingOne(node: History, wanted: z.output<typeof Abort>, call: Call) {
+async function hangingOne(node: QueriedNode, wanted: z.output<typeof Abort>, call: Call) {
   const { transactions, missingNodes } = await findHanging(node, 0, call);
   const found = transactions.find((one) => keyOf(one) === keyOf(wanted) && one.startOffset === wanted.startOffset);
   if (found !== undefined) return found;
@@ -102,7 +112,7 @@ async function hangingOne(node: History, wanted: z.output<typeof Abort>, call: C
   return null;
 }
 
-async function findHanging(node: History, idleMs: number, call: Call) {
+async function findHanging(node: QueriedNode, idleMs: number, call: Call) {
   const { answers, missingNodes } = await openTransactions.ask(node, idleMs, call);
   const open = [...answers.values()].flat();
   if (open.length === 0) return { transactions: open, missingNodes };

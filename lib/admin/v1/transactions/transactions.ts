@@ -4,13 +4,24 @@ import type { Call, Services } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { DescribeTransactions, errorName, ListTransactions, TRANSACTION_STATES, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
 import type { StoredTransaction } from "../../../state/transactions/mod.ts";
-import { confirmCoordinator, notCoordinator } from "../../../http/api/lookups/responsible_node.ts";
-import { onTransaction, visibleTopic } from "../../../http/api/access.ts";
-import { topicsText } from "../../../http/api/losses/words.ts";
-import type { Api } from "../../../http/api/operation.ts";
-import { nextCursor, pageByText, pageQuery } from "../../../http/api/paging.ts";
-import { field, idPrefix, partitionIndex, text, topicName, transactionalId } from "../../../http/api/params.ts";
-import { Refused } from "../../../http/api/status.ts";
+import {
+  type Api,
+  confirmCoordinator,
+  field,
+  idPrefix,
+  nextCursor,
+  notCoordinator,
+  onTransaction,
+  pageByText,
+  pageQuery,
+  partitionIndex,
+  Refused,
+  text,
+  topicName,
+  topicsText,
+  transactionalId,
+  visibleTopic,
+} from "../../../http/api/mod.ts";
 
 const tag = "transactions";
 const LIST_TRANSACTIONS_VERSION = 2;

@@ -1,8 +1,7 @@
 /** Reads groups and their offsets from this node's coordinator. */
-import { type Call, type Committed, committedOffsets, type Services } from "../../../broker/mod.ts";
+import { type Call, type Committed, committedOffsets, localGroup, type Services, type ShownGroup } from "../../../broker/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
 import { type KafkaErrorName, OFFSETS_TOPIC } from "../../../protocol/mod.ts";
-import { localGroup, type ShownGroup } from "../../../broker/operations/group_members.ts";
 import { visibleTopic } from "../access.ts";
 import { confirmCoordinator, notCoordinator } from "./responsible_node.ts";
 import { Refused } from "../status.ts";

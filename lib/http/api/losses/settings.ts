@@ -1,6 +1,5 @@
 /** Describes what a change of settings deletes. `lossesOfChange` has the rule; this file collects the settings of all brokers for it. */
 import type { Call, Services } from "../../../broker/mod.ts";
-import type { Bucket } from "../../../bucket/mod.ts";
 import {
   type BrokerLayers,
   CONFIG_SOURCE_CODES,
@@ -19,22 +18,22 @@ import { hasTieredPartitions, type TopicImage } from "../../../state/mod.ts";
 import { logOf } from "../../../telemetry/mod.ts";
 import { shortWait } from "../short_wait.ts";
 import { lossesText } from "./records.ts";
-import { topicsText } from "./words.ts";
 
 const BROKER_RESOURCE = 4;
 
-/** Returns null if the change deletes nothing. The change must be valid. */
+/** Returns null if the change deletes nothing. The change must be valid. @param undoable asks the bucket. Null without one. */
 export async function lossOfSettingsChange(
-  { services, bucket }: { readonly services: Services; readonly bucket: Bucket | null },
+  services: Services,
   change: SettingsChange,
   call: Call,
+  undoable: (() => Promise<Undoable>) | null,
 ): Promise<string | null> {
   if (!mayLose(change)) return null;
   const { topics } = services.controller.image;
   const concerned = change.type === "topic" ? [topics.get(change.name) ?? []].flat() : [...topics.values()];
-  const changesUndo = bucket !== null && change.operations.some(({ name }) => name === UNDO_SETTING);
-  const undoable = changesUndo ? await undoableIn(services, bucket, call) : null;
-  const losses = lossesOfChange(change, await brokerLayers(services, call.deadline), concerned.map(topicLayer), undoable);
+  const changesUndo = undoable !== null && change.operations.some(({ name }) => name === UNDO_SETTING);
+  const undo = changesUndo ? await undoable() : null;
+  const losses = lossesOfChange(change, await brokerLayers(services, call.deadline), concerned.map(topicLayer), undo);
   return [await lossesText(services, losses.topics, call), losses.undo].filter((text) => text !== null).join(" ") || null;
 }
 
@@ -77,14 +76,4 @@ async function settingsAtStart(services: Services, node: NodeId, deadline: Deadl
     logOf("admin")("debug", "Cannot get the settings of another node", { node, error: error.message });
     return null;
   }
-}
-
-async function undoableIn(services: Services, bucket: Bucket, { caller, deadline }: Call): Promise<Undoable> {
-  const row = await bucket.status(shortWait(services.io, deadline));
-  return {
-    undoMs: row.ok ? row.value.undoMs : Infinity,
-    deletions: row.ok ? row.value.contents?.deletions ?? null : null,
-    nowMs: services.io.clock.wall(),
-    topicsText: (names) => topicsText(services, caller, names),
-  };
 }

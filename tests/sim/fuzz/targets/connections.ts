@@ -21,6 +21,7 @@ import {
   Writer,
   writeRequestHeader,
 } from "../../../../lib/protocol/mod.ts";
+import { QUEUE_HANDLERS } from "../../../../lib/queues/mod.ts";
 import { Draws } from "../../../../lib/sim/random.ts";
 import { join } from "../../../support/broker/harness.ts";
 import { someBatches } from "../batches.ts";
@@ -30,7 +31,7 @@ import { BOUNDARIES, mutate, spliced } from "../mutate.ts";
 import { type Input, must, type Target } from "../target.ts";
 import { lasts } from "../../../support/wait.ts";
 
-const SERVED = APIS.filter(({ key }) => HANDLERS.some(({ api }) => api.key === key));
+const SERVED = APIS.filter(({ key }) => [...HANDLERS, ...QUEUE_HANDLERS].some(({ api }) => api.key === key));
 const BY_KEY = new Map(SERVED.map((api) => [api.key, api]));
 const FRAME_BYTES_MAX = 100 * 1024 * 1024;
 /** Inputs until the node is replaced, because topics and groups accumulate. */

@@ -12,6 +12,7 @@ import { offsetDelete } from "../../../../lib/broker/handlers/offset_delete.ts";
 import { offsetFetch } from "../../../../lib/broker/handlers/offset_fetch.ts";
 import { syncGroup } from "../../../../lib/broker/handlers/sync_group.ts";
 import { errorCode, type KafkaErrorName, ZERO_UUID } from "../../../../lib/protocol/mod.ts";
+import { QUEUE_HANDLERS } from "../../../../lib/queues/mod.ts";
 import { TestNode } from "../../coordinator/setup.ts";
 import { subscription } from "../../state/groups/scenario.ts";
 import { GroupClient, ORDERS, versionsOf } from "./groups_setup.ts";
@@ -50,7 +51,7 @@ const commit = (offset: number, more: object = {}) => ({
 });
 
 test("the eleven group APIs have the same versions as in Apache Kafka 4.4.0", () => {
-  const supported = new Map(HANDLERS.map(({ api }) => [api.name, [api.minVersion, api.maxVersion]]));
+  const supported = new Map([...HANDLERS, ...QUEUE_HANDLERS].map(({ api }) => [api.name, [api.minVersion, api.maxVersion]]));
   const expected: Record<string, [number, number]> = {
     OffsetCommit: [2, 10],
     OffsetFetch: [1, 10],

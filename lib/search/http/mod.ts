@@ -1,20 +1,21 @@
 /** Operations that read all partitions of a topic: search and tail. */
 import { z } from "@hono/zod-openapi";
 import type { RegistryServices } from "../../registry/mod.ts";
-import { checkPermission } from "../../http/callers/denial.ts";
-import { onTopic } from "../../http/api/access.ts";
-import type { Api } from "../../http/api/operation.ts";
-import { integerParam, topicName } from "../../http/api/params.ts";
+import { checkPermission } from "../../http/callers/mod.ts";
+import { type Api, integerParam, onTopic, topicName, topicNamed } from "../../http/api/mod.ts";
 import { decodeCursor } from "./cursor.ts";
 import { Scanner } from "./scanner.ts";
 import { search } from "./search.ts";
 import { FoundRecords, SEARCH_PARAMS, SearchPage, TAIL_PARAMS } from "./search_schemas.ts";
 import { Tail } from "./tail.ts";
-import { topicNamed } from "../../http/api/lookups/topic_schemas.ts";
+
+export { BUCKET_WAIT_MS } from "./partition_scan.ts";
+export type { FoundRecords, SearchPage } from "./search_schemas.ts";
 
 const READS_TOPIC = { method: "get", tag: "records", params: { topic: topicName }, access: [onTopic("read")] } as const;
 
 export function searchRoutes(api: Api, services: RegistryServices): void {
+  if (api.isForwarded) return scanRoute(api, services);
   const scanner = new Scanner(services);
   api.add({
     ...READS_TOPIC,
@@ -64,7 +65,7 @@ export function searchRoutes(api: Api, services: RegistryServices): void {
 }
 
 /** Adds the operation with which another node asks this one for a step of a search or tail. It is not part of the public API. */
-export function scanRoute(api: Api, services: RegistryServices): void {
+function scanRoute(api: Api, services: RegistryServices): void {
   const scanner = new Scanner(services);
   api.add({
     ...READS_TOPIC,

@@ -94,8 +94,10 @@ export class RaftState {
     this.votedFor = this.term === hardState?.term ? hardState.votedFor : null;
     // Do not test whether the log is empty: it may contain a snapshot from the leader, which is stored before the first hard state.
     const isNew = hardState === null && !(this.isOnlyVoter && mayFound());
+    const storedLearnerId = hardState?.learnerId ?? 0;
+    const isLearner = isNew || storedLearnerId !== 0;
     // A learner gets a new id at each start, so that the leader does not rely on entries that an old copy of its disk may lack.
-    this.learnerId = this.#submittedLearnerId = isNew ? learnerId : hardState?.learnerId ? learnerId || hardState.learnerId : 0;
+    this.learnerId = this.#submittedLearnerId = isLearner ? learnerId || storedLearnerId : 0;
     this.commit = Math.max(this.log.snapshotIndex, Math.min(hardState?.commit ?? 0, this.log.lastIndex));
     this.#applied = this.log.snapshotIndex;
     this.#durable = this.#submittedIndex = this.log.lastIndex;

@@ -34,7 +34,8 @@ export class DeadlineExtension {
 
   /** Starts or ends a period in which no deadline passes. After its end, each pending operation gets its whole time limit again. */
   set(isExtended: boolean): void {
-    this.#endedAt = isExtended ? Infinity : this.#endedAt === Infinity ? this.io.clock.mono() : this.#endedAt;
+    if (isExtended) this.#endedAt = Infinity;
+    else if (this.#endedAt === Infinity) this.#endedAt = this.io.clock.mono();
   }
 
   #extensible({ op, at }: Deadline, budgetMs: number): Deadline {

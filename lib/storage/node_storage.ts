@@ -162,7 +162,8 @@ export class NodeStorage implements Storage {
 
   get health(): StorageHealth {
     const wal = this.#wal;
-    const state = wal === null || wal.state === "ok" ? this.#space.isFull ? "full" : "ok" : wal.state;
+    const walState = wal?.state ?? "ok";
+    const state = walState === "ok" && this.#space.isFull ? "full" : walState;
     return { state, syncRunningMs: wal?.runningMs ?? 0, reason: reasonOf(state, this.#directory, wal?.failure ?? null) };
   }
 

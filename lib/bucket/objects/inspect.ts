@@ -112,7 +112,9 @@ async function damagedManifests(store: Store, { latest, lastNumber, damaged: fir
 }
 
 function problemOfPack(store: Store, { name, bytes, crc }: Pack): Promise<string | null> {
-  const check = (read: Uint8Array | null) =>
-    read === null ? "is missing" : read.length !== bytes || crc32c(read) !== crc ? "has a wrong checksum" : null;
+  const check = (read: Uint8Array | null) => {
+    if (read === null) return "is missing";
+    return read.length === bytes && crc32c(read) === crc ? null : "has a wrong checksum";
+  };
   return store.readPack({ pack: name, position: 0, bytes }, check, (problem) => problem === null);
 }

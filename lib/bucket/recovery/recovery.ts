@@ -120,9 +120,15 @@ class Walk {
     this.#replay.add(change);
   }
 
-  bridge({ from, end, before, after }: Gap, packs: readonly (readonly [Listed, FoundPack | null])[]): void {
+  #ownerOfGap(before: Gap["before"], after: Gap["after"]): Uuid | undefined {
+    if (after === null) return this.#ownerId ?? before?.ownerId;
     // Only the first manifest of a restore has no writer. The manifests before it belong to the former owner.
-    const ownerId = after === null ? this.#ownerId ?? before?.ownerId : after.writer === undefined ? before?.ownerId : after.ownerId;
+    const beginsRestore = after.writer === undefined;
+    return beginsRestore ? before?.ownerId : after.ownerId;
+  }
+
+  bridge({ from, end, before, after }: Gap, packs: readonly (readonly [Listed, FoundPack | null])[]): void {
+    const ownerId = this.#ownerOfGap(before, after);
     const lacksTakeover = before !== null && ownerId !== before.ownerId;
     if (lacksTakeover) {
       this.#replay.finish(before, this.#keepsOffsets);

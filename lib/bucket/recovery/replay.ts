@@ -187,8 +187,12 @@ export class Replay {
 const lastEpochOf = (chunk: Chunk | undefined): number | undefined => chunk?.epochs?.at(-1)?.[0];
 
 /** Of two chunks with the same offsets, the later leader wins, and then the later compaction. */
-const byAge = ({ chunk: a }: FoundChunk, { chunk: b }: FoundChunk): number =>
-  (lastEpochOf(a) ?? -1) - (lastEpochOf(b) ?? -1) || a.cleanedTo - b.cleanedTo || a.endOffset - b.endOffset || b.baseOffset - a.baseOffset;
+function byAge({ chunk: a }: FoundChunk, { chunk: b }: FoundChunk): number {
+  const byLeader = (lastEpochOf(a) ?? -1) - (lastEpochOf(b) ?? -1);
+  const byCompaction = a.cleanedTo - b.cleanedTo;
+  const byRange = a.endOffset - b.endOffset || b.baseOffset - a.baseOffset;
+  return byLeader || byCompaction || byRange;
+}
 
 function withChunks(copy: Copy, found: readonly FoundChunk[]): Copy {
   for (const { chunk, anchor, startOffset = 0 } of found) {

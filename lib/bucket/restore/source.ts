@@ -74,8 +74,9 @@ async function allRecords(store: Store, catalog: Catalog, topicId: Uuid): Promis
   if (visited !== header!.number) { for (const change of catalog.contents()) visit(change); }
   if (partitionCount === 0) return undefined;
   return Array.from({ length: partitionCount }, (_, partition) => {
-    const all = [...partitions.get(partition) ?? []];
-    const [, found] = (hasLoss ? all.find(([history]) => history >= (confirmed.get(partition) ?? 0)) : all.at(-1)) ?? [];
+    const histories = [...partitions.get(partition) ?? []];
+    const firstUnconfirmed = histories.find(([history]) => history >= (confirmed.get(partition) ?? 0));
+    const [, found] = (hasLoss ? firstUnconfirmed : histories.at(-1)) ?? [];
     const chunks = cover([...found?.values() ?? []], packs);
     return { startOffset: chunks[0]?.baseOffset ?? catalog.copyOf({ topicId, partition })?.startOffset ?? 0, chunks };
   });

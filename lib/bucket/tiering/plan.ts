@@ -34,9 +34,12 @@ function isSafe({ packs }: Catalog, chunk: Chunk, log: LogState): boolean {
 const localChunks = ({ chunks }: PartitionCopy, log: LogState): readonly Chunk[] => chunks.slice(indexAt(chunks, log.localStartOffset));
 
 /** Until the copy has caught up, the retention of a follower may have deleted records that the bucket lacks. */
-export const mayBegin = (catalog: Catalog, copy: PartitionCopy, log: LogState): boolean =>
-  log.tiering!.isEnabled && !log.tiering!.isDeleting && endOf(copy) >= log.stableOffset &&
-  localChunks(copy, log).every((chunk) => isSafe(catalog, chunk, log));
+export function mayBegin(catalog: Catalog, copy: PartitionCopy, log: LogState): boolean {
+  const { isEnabled, isDeleting } = log.tiering!;
+  if (!isEnabled || isDeleting) return false;
+  const hasCaughtUp = endOf(copy) >= log.stableOffset;
+  return hasCaughtUp && localChunks(copy, log).every((chunk) => isSafe(catalog, chunk, log));
+}
 
 /** A cut chunk counts as empty, because another one may have a part of its records (KAFKA-20732). */
 const recordBytes = ({ bytes, trailerBytes = 0, isCut }: Chunk): number => isCut ? 0 : bytes - trailerBytes;

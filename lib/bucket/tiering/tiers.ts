@@ -37,6 +37,10 @@ const CLOCK_JUMP_MS = 60_000;
 const CLOCK_PAUSE_MS = 3_600_000;
 const NAMES_MAX = 10;
 
+/** Log starts that a catalog can ask for. */
+const NOTHING_DELETED = 0;
+const ALL_DELETED = Infinity;
+
 type OfCopy<T> = (copy: PartitionCopy | undefined, log: LedLog) => T;
 
 export class Tiers {
@@ -74,17 +78,18 @@ export class Tiers {
     const ready: LedLog[] = [];
     await forEachCopy(this.#context.services.io, catalog, logs, (log, copy) => {
       const tier = tierOf(this.#image, log);
-      if (isUnchecked(this.#image, log)) unchecked.push([log, Math.max(endOf(copy), tier!.startOffset)]);
-      else if (this.#ends(log)) changes.push(tierChange("end", log, log.localStartOffset));
-      else if (isCompared(log) && (isTiered(tier) || mayBegin(catalog, copy, log))) {
-        const { startOffset, partlyExpired } = expiryOf(copy, log.tiering!, nowMs);
-        invariant(startOffset <= endOf(copy), "retention deletes only records that it has seen in the bucket");
-        if (!isTiered(tier)) changes.push(tierChange("check", log, Math.max(startOffset, log.startOffset)));
-        else if (startOffset > tier!.startOffset) changes.push(tierChange("delete", log, startOffset));
-        else if (partlyExpired !== null) partly.push([log, partlyExpired]);
-        // Otherwise a restore would download the whole topic, which may not fit its disks.
-        if (catalog.topics.get(log.topicId)!.metadata.isTiered) ready.push(log);
-      }
+      if (isUnchecked(this.#image, log)) return void unchecked.push([log, Math.max(endOf(copy), tier!.startOffset)]);
+      if (this.#ends(log)) return void changes.push(tierChange("end", log, log.localStartOffset));
+      if (!isCompared(log)) return;
+      if (!isTiered(tier) && !mayBegin(catalog, copy, log)) return;
+
+      const { startOffset, partlyExpired } = expiryOf(copy, log.tiering!, nowMs);
+      invariant(startOffset <= endOf(copy), "retention deletes only records that it has seen in the bucket");
+      if (!isTiered(tier)) changes.push(tierChange("check", log, Math.max(startOffset, log.startOffset)));
+      else if (startOffset > tier!.startOffset) changes.push(tierChange("delete", log, startOffset));
+      else if (partlyExpired !== null) partly.push([log, partlyExpired]);
+      // Otherwise a restore would download the whole topic, which may not fit its disks.
+      if (catalog.topics.get(log.topicId)!.metadata.isTiered) ready.push(log);
     });
     const problem = await this.#catchUp(unchecked, changes) ?? await this.#expireParts(partly, nowMs, changes);
     await this.#change(changes);
@@ -97,7 +102,7 @@ export class Tiers {
    * @param catalog that of the cluster which has taken the bucket over, or null.
    */
   withoutRound(catalog: Catalog | null): Promise<string | null> {
-    return this.#follow(catalog, (copy, log) => copy && endBeforeTakeover(copy, log), () => 0);
+    return this.#follow(catalog, (copy, log) => copy && endBeforeTakeover(copy, log), () => NOTHING_DELETED);
   }
 
   /**
@@ -106,12 +111,16 @@ export class Tiers {
    */
   followOriginal(catalog: Catalog, givenUp: ReadonlySet<Uuid>, lacking: Set<Uuid>): Promise<string | null> {
     const deleted = new Set(catalog.deletions.flatMap(({ kind, metadata }) => kind === "topic" ? [metadata.topicId] : []));
-    const recordedStart = (copy: PartitionCopy | undefined, { topicId, localStartOffset, startOffset }: LedLog) => {
-      const hasRecords = localStartOffset <= startOffset || copy !== undefined && endOf(copy) >= localStartOffset;
-      if (hasRecords) return copy?.startOffset ?? 0;
-      if (copy === undefined && deleted.has(topicId) || givenUp.has(topicId)) return Infinity;
-      lacking.add(topicId);
-      return 0;
+    const recordedStart: OfCopy<number> = (copy, log) => {
+      switch (fateInOriginal(copy, log, deleted.has(log.topicId), givenUp.has(log.topicId))) {
+        case "stored":
+          return copy?.startOffset ?? NOTHING_DELETED;
+        case "deleted":
+          return ALL_DELETED;
+        case "missing":
+          lacking.add(log.topicId);
+          return NOTHING_DELETED;
+      }
     };
     // A copy cannot tell the later records of the original from those that it has restored.
     return this.#follow(catalog, () => 0, recordedStart);
@@ -133,8 +142,9 @@ export class Tiers {
         continue;
       }
       const startOffset = recordedStart(copy, log);
-      invariant(startOffset === 0 || this.#image.bucket!.isReadOnly, "only a read-only copy follows the deletions of another cluster");
-      const hasNoneLeft = this.#image.bucket!.isReadOnly && Math.max(startOffset, tier.startOffset) >= log.localStartOffset;
+      const { isReadOnly } = this.#image.bucket!;
+      invariant(startOffset === NOTHING_DELETED || isReadOnly, "only a read-only copy follows the deletions of another cluster");
+      const hasNoneLeft = isReadOnly && Math.max(startOffset, tier.startOffset) >= log.localStartOffset;
       if (this.#ends(log) || hasNoneLeft) changes.push(tierChange("end", log, log.localStartOffset));
       else if (startOffset > tier.startOffset) changes.push(tierChange("delete", log, startOffset));
     }
@@ -146,7 +156,8 @@ export class Tiers {
 
   #ends(log: LedLog): boolean {
     const tier = tierOf(this.#image, log);
-    return tier !== undefined && (isTiered(tier) ? log.tiering!.isEnding : !log.tiering!.isEnabled);
+    if (tier === undefined) return false;
+    return isTiered(tier) ? log.tiering!.isEnding : !log.tiering!.isEnabled;
   }
 
   /** Warns of the records that leaders will delete with the settings of their start (decision 68). Only the catalog knows these records. */
@@ -247,6 +258,20 @@ export class Tiers {
       Array.from(byNode, ([node, copies]) => copies.length > 0 ? this.#context.call(node, "evict", copies, STEP_MS) : null),
     );
   }
+}
+
+/** Returns what has become of the records that a read-only copy has only in the bucket of its original. */
+function fateInOriginal(
+  copy: PartitionCopy | undefined,
+  log: LedLog,
+  isTopicDeleted: boolean,
+  isGivenUp: boolean,
+): "stored" | "deleted" | "missing" {
+  const hasAllOnDisk = log.localStartOffset <= log.startOffset;
+  const reachesDisk = copy !== undefined && endOf(copy) >= log.localStartOffset;
+  if (hasAllOnDisk || reachesDisk) return "stored";
+  if (isGivenUp) return "deleted";
+  return copy === undefined && isTopicDeleted ? "deleted" : "missing";
 }
 
 /** Runs on each replica. */

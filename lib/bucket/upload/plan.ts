@@ -119,8 +119,11 @@ export function oldRanges(
   const smallChunkBytes = log.tiering?.chunkBytes ?? rules.smallChunkBytes;
   const mergedFrom = firstToMerge(chunks, { ...rules, smallChunkBytes });
   const stranded = log.tiering && strandedChunks(chunks, smallChunkBytes);
-  const isWanted = (chunk: Chunk, at: number) =>
-    at >= mergedFrom || isDue?.(chunk.pack) || stranded !== undefined && (stranded.has(chunk) || !isFinal(chunk, log));
+  const isWanted = (chunk: Chunk, at: number) => {
+    if (at >= mergedFrom || isDue?.(chunk.pack)) return true;
+    if (stranded === undefined) return false;
+    return stranded.has(chunk) || !isFinal(chunk, log);
+  };
   const wanted = isDue === null && stranded === undefined ? chunks.slice(mergedFrom) : chunks.filter(isWanted);
   // Compaction may have removed records because of any later one. `cleanedTo` does not show that after a crash, or on a new replica.
   if (wanted.length === 0 || Math.max(log.stableOffset, log.cleanedTo) > copiedTo) return [];

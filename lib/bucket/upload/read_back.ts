@@ -174,8 +174,12 @@ export class ReadBack {
 
   #flawOf({ name, bytes, crc }: Pack, bytesMax = Infinity): Promise<"missing" | "wrong" | null> {
     const length = Math.min(bytes, bytesMax);
-    const flawOf = (found: Uint8Array | null) =>
-      found === null ? "missing" : found.length === length && (length < bytes || crc32c(found) === crc) ? null : "wrong";
+    const flawOf = (found: Uint8Array | null) => {
+      if (found === null) return "missing";
+      if (found.length !== length) return "wrong";
+      const isWhole = length === bytes;
+      return isWhole && crc32c(found) !== crc ? "wrong" : null;
+    };
     return this.#context.store.readPack({ pack: name, position: 0, bytes: length }, flawOf, (flaw) => flaw === null);
   }
 

@@ -220,14 +220,17 @@ export class Round {
     let problem: string | null = null;
     const { image } = this.#context.services.controller;
     for (const { topicId, name, tiers = [], restore } of image.topics.values()) {
-      for (const [partition, tier] of givenUp.has(topicId) || restore?.source ? [] : tiers) {
+      if (givenUp.has(topicId) || restore?.source) continue;
+      for (const [partition, tier] of tiers) {
+        if (!isTiered(tier)) continue;
         const [log, copy] = [logs.byKey.get(keyOf({ topicId, partition })), this.#draft.catalog.copyOf({ topicId, partition })];
         const hole = mayLackChunks ? copy?.chunks.find(({ isHole, endOffset }) => isHole && endOffset > tier.startOffset) : undefined;
-        const end = Math.max(hole?.baseOffset ?? (copy === undefined ? 0 : endOf(copy)), tier.startOffset);
+        const copiedEnd = copy === undefined ? 0 : endOf(copy);
+        const end = Math.max(hole?.baseOffset ?? copiedEnd, tier.startOffset);
         const hasGap = log !== undefined && log.localStartOffset > end;
         // An unclean leader does not know which records the other replicas have evicted.
         const mayHaveGap = mayLackChunks && (log === undefined || isUnchecked(image, log));
-        if (!isTiered(tier) || !hasGap && !mayHaveGap) continue;
+        if (!hasGap && !mayHaveGap) continue;
         lacking.add(topicId);
         problem ??= hasGap
           ? `lacks the offsets ${end} to ${

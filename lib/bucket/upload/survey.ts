@@ -50,7 +50,8 @@ function tieringRules(
   { limits, store, services, retentionBeginsAt }: Context,
   { settings: { log, tiering }, isDeleting }: Partition,
 ): TieringRules {
-  const limit = (value: number) => log.cleanupPolicy.delete && value >= 0 && value < Infinity ? value : -1;
+  const isLimit = (value: number) => value >= 0 && value < Infinity;
+  const limit = (value: number) => log.cleanupPolicy.delete && isLimit(value) ? value : -1;
   const noticeMs = Math.ceil(retentionBeginsAt - services.io.clock.mono());
   const retentionMs = limit(log.retentionMs);
   return {

@@ -203,12 +203,15 @@ export class Writer {
   async #step(): Promise<number> {
     const { services: { io, controller }, store } = this.#context;
     const { bucket } = controller.image;
-    const mayWrite = isController(this.#context) && !bucket?.isRestoring && !(bucket?.isReadOnly && bucket.url === store.url);
+    const isActive = isController(this.#context) && !bucket?.isRestoring;
+    const isReadOnly = bucket?.isReadOnly === true && bucket.url === store.url;
     // An idle cluster may not have noticed yet that it is fenced.
     const takesOver = this.isTakingOver;
-    if (!mayWrite || takesOver || this.#session?.isStale || this.#session?.term !== controller.quorum().term) this.#session = null;
+    const isSessionOutdated = this.#session?.isStale || this.#session?.term !== controller.quorum().term;
+    if (!isActive || isReadOnly || takesOver || isSessionOutdated) this.#session = null;
     if (!isController(this.#context)) this.#forget();
-    if (!mayWrite) return isController(this.#context) && !bucket?.isRestoring ? await this.#followOriginal() : Infinity;
+    if (!isActive) return Infinity;
+    if (isReadOnly) return await this.#followOriginal();
     const startedAt = io.clock.mono();
     let outcome: { readonly problem: string | null; readonly hasBacklog: boolean };
     try {
@@ -476,10 +479,13 @@ export class Writer {
     const { header, snapshots, deletions } = catalog;
     const latest = snapshots.at(-1)!;
     const deltaCount = header!.number - latest.number;
+    if (this.#hasDamagedManifests || deltaCount >= this.#context.limits.deltasMax) return true;
     const isOld = runMs - (latest.runMs ?? -Infinity) >= this.#cleanupDelayMs;
+    if (!isOld) return false;
+    if (deltaCount > 0) return true;
     // Only manifests store the run time. Without this, the restarts of an idle cluster would keep deleted records for ever.
-    const awaitsExpiry = () => !deletions.some(({ kind }) => kind === "lost") && catalog.packs.values().some(({ retiredIn }) => retiredIn);
-    return this.#hasDamagedManifests || deltaCount >= this.#context.limits.deltasMax || isOld && (deltaCount > 0 || awaitsExpiry());
+    const hasLoss = deletions.some(({ kind }) => kind === "lost");
+    return !hasLoss && catalog.packs.values().some(({ retiredIn }) => retiredIn);
   }
 
   /** Gives up the manifests that are older than `bucket.undo.ms`. No wall clock has a part in that. Returns whether there are any. */

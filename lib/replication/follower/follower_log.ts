@@ -106,10 +106,11 @@ export class FollowerLog {
         const isLoss = precedesElection(this.#log, uncleanEpoch) || lacksCommitted(this.#log, leader);
         const mayBeLoss = isLoss || this.#setAside?.isLossSuspected === true;
         // Compaction may have removed older values because of the lost records (decision 34).
-        const startsAgain = plan.kind === "startAgain" || plan.kind === "truncate" && mayBeLoss && mayEmpty && this.#log.isCompacted;
+        const mayLackValues = plan.kind === "truncate" && mayBeLoss && this.#log.isCompacted;
         // A truncation to the log start would keep the transactions that are open there.
-        if (startsAgain) return this.#remove("startAgain", 0, isLoss, 0);
-        return this.#remove(plan.kind, plan.offset, isLoss, plan.kind === "reset" && mayBeLoss ? 0 : plan.offset);
+        if (plan.kind === "startAgain" || mayLackValues && mayEmpty) return this.#remove("startAgain", 0, isLoss, 0);
+        const keptFrom = plan.kind === "reset" && mayBeLoss ? 0 : plan.offset;
+        return this.#remove(plan.kind, plan.offset, isLoss, keptFrom);
       }
     }
   }

@@ -124,10 +124,10 @@ export class ReplicaReceiver implements PurposeHandler {
   logEnds(partitions: LogEndsQuery): readonly LogEnd[] {
     return partitions.map(({ topicId, partition, partitionEpoch }) => {
       const replica = this.#replicas?.byId(topicId, partition);
-      if (partitionEpoch === ANY_EPOCH) {
-        return !replica || replica.logEnd.isDamaged || this.#replicas!.hasLostData ? NO_LOG : replica.committableEnd;
-      }
-      return replica?.image.partitionEpoch === partitionEpoch && this.#replicas!.isRegistered ? replica.logEnd : NO_LOG;
+      if (!replica) return NO_LOG;
+      const { hasLostData, isRegistered } = this.#replicas!;
+      if (partitionEpoch === ANY_EPOCH) return replica.logEnd.isDamaged || hasLostData ? NO_LOG : replica.committableEnd;
+      return isRegistered && replica.image.partitionEpoch === partitionEpoch ? replica.logEnd : NO_LOG;
     });
   }
 }

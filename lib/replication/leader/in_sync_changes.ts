@@ -118,25 +118,29 @@ export class InSyncChanges {
 
   /** Returns the in-sync replicas that the partition should have, or null if nothing must change. */
   #next(partition: LocalPartition): readonly NodeId[] | null {
-    const { image, highWatermark, mustResign } = partition;
+    const { image, mustResign } = partition;
     const { leader, isr, elr, replicas } = image;
-    let isChanged = false;
-    const next: NodeId[] = [];
-    for (const id of replicas) {
-      const isInSync = isr.includes(id);
-      const hasLostRecords = isDoubtful(image, id) && (partition.followerEnd(id) ?? Infinity) < highWatermark;
-      const isWanted = id === leader || !this.#isTooSlow(partition, id) && !hasLostRecords &&
-          (isInSync || partition.mayJoinIsr(id) && this.#controller.isActive(id));
-      if (isWanted) next.push(id);
-      if (isWanted !== isInSync) isChanged = true;
+    const next = replicas.filter((id) => this.#belongsInSync(partition, id));
+    if (mustResign) {
+      // A leader with a damaged log removes itself from the in-sync replicas, so that another replica becomes leader. It adds no followers,
+      // because it may not know which records are committed.
+      const successors = next.filter((id) => id !== leader && isr.includes(id) && !isDoubtful(image, id));
+      if (successors.length > 0) return successors;
+      // Without such followers, an empty list asks the controller to choose among the other eligible replicas.
+      if ([...isr, ...elr].some((id) => id !== leader && this.#controller.isActive(id))) return [];
     }
-    // A leader with a damaged log removes itself from the in-sync replicas, so that another replica becomes leader. It adds no followers,
-    // because it may not know which records are committed.
-    const others = mustResign ? next.filter((id) => id !== leader && isr.includes(id) && !isDoubtful(image, id)) : [];
-    if (others.length > 0) return others;
-    // Without such followers, an empty list asks the controller to choose among the other eligible replicas.
-    if (mustResign && [...isr, ...elr].some((id) => id !== leader && this.#controller.isActive(id))) return [];
+    const isChanged = replicas.some((id) => next.includes(id) !== isr.includes(id));
     return isChanged ? next : null;
+  }
+
+  #belongsInSync(partition: LocalPartition, id: NodeId): boolean {
+    const { image, highWatermark } = partition;
+    if (id === image.leader) return true;
+    if (this.#isTooSlow(partition, id)) return false;
+    const hasLostRecords = isDoubtful(image, id) && (partition.followerEnd(id) ?? Infinity) < highWatermark;
+    if (hasLostRecords) return false;
+    if (image.isr.includes(id)) return true;
+    return partition.mayJoinIsr(id) && this.#controller.isActive(id);
   }
 
   #schedule(afterMs: number): void {
@@ -198,7 +202,9 @@ export class InSyncChanges {
 
 /** Returns the doubtful followers in `isr` that have shown that they have all committed records. */
 function matchedOf(partition: LocalPartition, isr: readonly NodeId[]): readonly NodeId[] {
-  return partition.image.doubtful?.filter((id) => isr.includes(id) && partition.mayJoinIsr(id) && !partition.mustResign) ?? [];
+  if (partition.mustResign) return [];
+  const { doubtful = [] } = partition.image;
+  return doubtful.filter((id) => isr.includes(id) && partition.mayJoinIsr(id));
 }
 
 /**

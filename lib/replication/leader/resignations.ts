@@ -48,7 +48,8 @@ export class Resignations {
 
   /** A leader with the only copy of records that it has acknowledged with `acks=1` stays. Its successor would remove them. */
   #isStranded({ isLeader, image, hasUncommittedAcks }: LocalPartition): boolean {
-    return isLeader && image.isr.length === 1 && !hasUncommittedAcks &&
-      image.elr.some((id) => this.#isCutOff(id) && !isDoubtful(image, id));
+    const isAloneInSync = isLeader && image.isr.length === 1;
+    if (!isAloneInSync || hasUncommittedAcks) return false;
+    return image.elr.some((id) => this.#isCutOff(id) && !isDoubtful(image, id));
   }
 }

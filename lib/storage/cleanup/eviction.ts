@@ -24,14 +24,18 @@ interface UploadedSegment {
  */
 export function planEviction(logs: readonly StoredLog[], nowMs: number, missingBytes: number): ReadonlyMap<StoredLog, number> {
   const isShort = missingBytes > 0;
-  const starts = new Map(logs.map((log) => [log, log.tier.startOffset <= log.highWatermark ? log.tier.startOffset : 0]));
-  const uploaded = logs.flatMap((log) => uploadedSegments(log, nowMs));
-  const spare = isShort ? uploaded.filter(({ isDue, log }) => !isDue && log.settings.localRetention!.yieldsSpace) : [];
-  for (const { log, endOffset, bytes, isDue } of [...uploaded.filter(({ isDue }) => isDue), ...spare.sort(byAge)]) {
-    if (!isDue && missingBytes <= 0) break;
-    if (!isDue && endOffset === log.logEndOffset && bytes < ROLLED_BYTES_MIN) continue;
+  const starts = new Map(logs.map((log) => [log, committedTierStart(log)]));
+  const evict = ({ log, endOffset, bytes }: UploadedSegment) => {
     starts.set(log, Math.max(endOffset, starts.get(log)!));
     missingBytes -= bytes;
+  };
+  const uploaded = logs.flatMap((log) => uploadedSegments(log, nowMs));
+  const spare = isShort ? uploaded.filter(({ isDue, log }) => !isDue && log.settings.localRetention!.yieldsSpace) : [];
+  uploaded.filter(({ isDue }) => isDue).forEach(evict);
+  for (const segment of spare.sort(byAge)) {
+    if (missingBytes <= 0) break;
+    const isActive = segment.endOffset === segment.log.logEndOffset;
+    if (!isActive || segment.bytes >= ROLLED_BYTES_MIN) evict(segment);
   }
   for (const [log, start] of starts) if (shouldRoll(log, Math.max(start, log.logStartOffset), nowMs, missingBytes > 0)) log.roll();
   return starts;
@@ -45,6 +49,9 @@ export const evictableBytes = (logs: readonly StoredLog[]): number =>
 export const unuploadedBytes = (logs: readonly StoredLog[]): number =>
   logs.reduce((sum, log) => sum + (log.settings.localRetention!.yieldsSpace ? log.bytesFrom(log.tier.uploadedEnd) : 0), 0);
 
+/** Returns the start of the whole log, or 0 while this replica does not know that the records before it are committed. */
+const committedTierStart = ({ tier, highWatermark }: StoredLog): number => tier.startOffset <= highWatermark ? tier.startOffset : 0;
+
 const byAge = (a: UploadedSegment, b: UploadedSegment): number => a.newestMs - b.newestMs;
 
 function uploadedSegments(log: StoredLog, nowMs: number): readonly UploadedSegment[] {
@@ -57,11 +64,12 @@ function uploadedSegments(log: StoredLog, nowMs: number): readonly UploadedSegme
     const endOffset = segments[at + 1]?.base ?? log.logEndOffset;
     if (endOffset > uploadedEnd) break;
     if (segment.size === 0) continue;
-    const previous = found.at(-1);
     const ownMs = agesFromMs(segment, segments[at + 1]);
-    const isOver = ms >= 0 && nowMs - ownMs > ms || bytes >= 0 && sizeBytes > bytes;
+    const isTooOld = ms >= 0 && nowMs - ownMs > ms;
+    const isTooLarge = bytes >= 0 && sizeBytes > bytes;
+    const areEarlierDue = found.at(-1)?.isDue ?? true;
     newestMs = Math.max(newestMs, ownMs);
-    found.push({ log, endOffset, bytes: segment.size, newestMs, isDue: isOver && (previous?.isDue ?? true) });
+    found.push({ log, endOffset, bytes: segment.size, newestMs, isDue: areEarlierDue && (isTooOld || isTooLarge) });
     sizeBytes -= segment.size;
   }
   return found;
@@ -82,6 +90,7 @@ function shouldRoll(log: StoredLog, start: number, nowMs: number, isShort: boole
   if (active === undefined || active.size === 0 || active.base > start) return false;
   // A first timestamp from the future says nothing about the age.
   const isOld = ms >= 0 && Math.abs(nowMs - toNumberOrInfinity(active.firstTimestamp)) > ms;
-  const isLarge = bytes >= 0 && active.size > bytes || isShort && yieldsSpace && active.size >= ROLLED_BYTES_MIN;
-  return start === log.logEndOffset || isOld || isLarge;
+  const isLarge = bytes >= 0 && active.size > bytes;
+  const makesRoom = isShort && yieldsSpace && active.size >= ROLLED_BYTES_MIN;
+  return start === log.logEndOffset || isOld || isLarge || makesRoom;
 }

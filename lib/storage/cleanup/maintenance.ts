@@ -212,12 +212,11 @@ export class Maintenance {
     const isFollower = replication?.isLeader === false;
     // The leader's segments begin at other offsets. A file can only be deleted after the log has rolled.
     if (isFollower && logStartOffset > (segments.at(-1)?.base ?? Infinity)) log.roll();
-    let start = isFollower ? logStartOffset : retentionStart(log, nowMs, careful ? 1 : Infinity);
+    const segmentsMax = careful ? 1 : Infinity;
+    let start = isFollower ? logStartOffset : retentionStart(log, nowMs, segmentsMax);
     const { cleanupPolicy, localRetention } = log.settings;
-    invariant(
-      start <= logStartOffset || cleanupPolicy.delete && localRetention === undefined,
-      "retention applies only by the topic's policy",
-    );
+    const hasRetention = cleanupPolicy.delete && localRetention === undefined;
+    invariant(start <= logStartOffset || hasRetention, "retention applies only by the topic's policy");
     if (replication !== null && start > logStartOffset) {
       this.#dependencies.io.coveragePoint("storage.retention");
       // A slow follower must not delay the other logs.

@@ -248,7 +248,9 @@ export class LogRepair {
     const { isRecovering } = log.phase;
     log.beginTruncation(offset);
     const isBelowStart = offset < log.start;
-    while (log.segments.length > 0 && (isBelowStart || log.segments.at(-1)!.base >= offset && log.segments.length > 1)) {
+    const segmentsMin = isBelowStart ? 0 : 1;
+    while (log.segments.length > segmentsMin) {
+      if (!isBelowStart && log.segments.at(-1)!.base < offset) break;
       const segment = log.removeLastSegment();
       if (segment.made) await this.#store.remove(segment, false);
     }

@@ -205,9 +205,11 @@ export class LogState {
   /** Returns a function that tells whether the segment is still part of the log, and its file has only grown since this call. */
   watch(segment: Segment): () => boolean {
     const [logCount, segmentCount] = [this.#truncations, segment.truncations];
-    return () =>
-      this.#truncations === logCount && segment.truncations === segmentCount && this.phase.isUsable && !this.isChangingFiles &&
-      this.#segments.includes(segment);
+    return () => {
+      const isTruncated = this.#truncations !== logCount || segment.truncations !== segmentCount;
+      if (isTruncated || !this.phase.isUsable || this.isChangingFiles) return false;
+      return this.#segments.includes(segment);
+    };
   }
 
   configure(settings: LogSettings): void {

@@ -547,12 +547,9 @@ export class StoredLog implements PartitionLog, Participant {
     return this.#queueChange(async () => {
       const { segments } = this.#state;
       const at = segments.indexOf(replaced[0]!);
-      if (
-        this.#state.phase.isClosed || this.#state.truncations !== truncations || at < 0 ||
-        replaced.some((old, index) => segments[at + index] !== old)
-      ) {
-        return false;
-      }
+      const isTruncated = this.#state.truncations !== truncations;
+      const hasAllReplaced = at >= 0 && replaced.every((old, index) => segments[at + index] === old);
+      if (this.#state.phase.isClosed || isTruncated || !hasAllReplaced) return false;
       const swapped: SwappedSegment = cleanedTo === null ? { restored: segment.serialize(0) } : segment.serialize(0);
       const change = { kind: "swap", replaced: replaced.map(({ base }) => base), segment: JSON.stringify(swapped) } as const;
       await this.#change(change, () =>

@@ -39,8 +39,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a read checks only the checksum of its first batch",
     suite,
     file: "lib/storage/log/segments/segment_reader.ts",
-    line: " && hasValidCrc(bytes, stop) &&",
-    wrong: " &&",
+    line: "!hasValidCrc(bytes, stop) || ",
+    wrong: "",
     script: "tests/sim/scripts/cluster/damage_found_by_reads.json",
   },
   {

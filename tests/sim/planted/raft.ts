@@ -95,8 +95,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a node with a new disk votes at once",
     suite,
     file: STATE,
-    line: "isNew ? learnerId :",
-    wrong: "isNew ? 0 :",
+    line: "isNew || storedLearnerId !== 0",
+    wrong: "storedLearnerId !== 0",
   },
   {
     name: "a learner votes after a restart",

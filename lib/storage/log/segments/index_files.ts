@@ -172,7 +172,9 @@ export class IndexFiles {
     // see, so scan again.
     if (index.abortedCount > abortedCount) return await this.rebuild(segment, isDense, intervalBytes);
     const unwritten = index.newAbortedFrom(expected);
-    segment.isIndexLost ||= (isDamaged || stop < written) && aborted.length + unwritten.length !== index.abortedTotal && index.hasAborted;
+    const isScanIncomplete = isDamaged || stop < written;
+    const missesAborted = index.hasAborted && aborted.length + unwritten.length !== index.abortedTotal;
+    segment.isIndexLost ||= isScanIncomplete && missesAborted;
     if (segment.isIndexLost) throw this.#lost(segment);
     index.clear();
     for (const transaction of [...aborted, ...unwritten]) index.addAborted(transaction);

@@ -152,13 +152,13 @@ function intactAfter(
   const limit = Math.min(bytes.length, start + maxBytes);
   let stop = start;
   let after: number;
-  do {
+  for (;;) {
     after = lastOffsetOf(bytes, stop) + 1;
     stop += batchSize(bytes, stop);
-  } while (
-    stop + BATCH_HEADER_BYTES <= limit && misplaced(bounds, bytes, stop, bytesLeft - stop, after) === null &&
-    stop + batchSize(bytes, stop) <= limit && lastOffsetOf(bytes, stop) < end && hasValidCrc(bytes, stop) &&
-    !overlapsNext(bounds, bytes, stop, bytesLeft - stop)
-  );
+    if (stop + BATCH_HEADER_BYTES > limit) break;
+    if (misplaced(bounds, bytes, stop, bytesLeft - stop, after) !== null) break;
+    if (stop + batchSize(bytes, stop) > limit || lastOffsetOf(bytes, stop) >= end) break;
+    if (!hasValidCrc(bytes, stop) || overlapsNext(bounds, bytes, stop, bytesLeft - stop)) break;
+  }
   return { stop, after };
 }

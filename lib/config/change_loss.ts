@@ -5,6 +5,7 @@
 import { listDefault } from "./check.ts";
 import { CLEANUP_SETTINGS, durationText, type EffectiveSettings, lossOfSettings } from "./data_loss.ts";
 import { brokerSettingByName, topicSettingByName } from "./names.ts";
+import { topicSettingNames } from "./topic_settings.ts";
 
 type Values = ReadonlyMap<string, string>;
 
@@ -54,15 +55,15 @@ export interface Losses {
 
 export const UNDO_SETTING = "bucket.undo.ms";
 
+const defaultsOfSetting = (name: string): readonly string[] => topicSettingByName.get(name)!.synonyms!.map((synonym) => synonym.name);
+
 /** The settings of brokers that `lossesOfChange` reads. */
-export const LOSS_SETTINGS: readonly string[] = [
-  ...CLEANUP_SETTINGS.flatMap((name) => topicSettingByName.get(name)!.synonyms!.map((synonym) => synonym.name)),
-  UNDO_SETTING,
-];
+export const LOSS_SETTINGS: readonly string[] = [...CLEANUP_SETTINGS.flatMap(defaultsOfSetting), UNDO_SETTING];
+
+const DELETING = new Set([...topicSettingNames(({ deletes }) => deletes !== "never"), ...LOSS_SETTINGS]);
 
 /** Returns false if the change deletes nothing in any cluster, so that the caller need not collect its settings. */
-export const mayLose = ({ operations }: Pick<SettingsChange, "operations">): boolean =>
-  operations.some(({ name }) => CLEANUP_SETTINGS.includes(name) || LOSS_SETTINGS.includes(name) || name.startsWith("remote."));
+export const mayLose = ({ operations }: Pick<SettingsChange, "operations">): boolean => operations.some(({ name }) => DELETING.has(name));
 
 /**
  * @param topics those that the change concerns.
@@ -77,7 +78,7 @@ export function lossesOfChange(
   const pairs = brokers.map((broker) => [broker, changedBroker(broker, change)] as const);
   const known = pairs.flatMap((pair) => pair[0].atStart === null ? [] : [defaultsOf(pair, pair[0].atStart)]);
   const unknown = pairs.filter(([{ atStart }]) => atStart === null)
-    .map((pair) => ({ id: pair[0].id, guesses: GUESSES.map((guess) => defaultsOf(pair, guess)) }));
+    .map((pair) => ({ id: pair[0].id, guesses: GUESSES.map((atStart) => defaultsOf(pair, atStart)) }));
   const losses = topics.flatMap((topic) => {
     const lossesWith = (all: readonly Defaults[]) => new Set(all.flatMap((defaults) => lossInTopic(topic, change, defaults) ?? []));
     const texts = lossesWith(known);
@@ -96,15 +97,14 @@ export function lossesOfChange(
 type BeforeAndAfter<T> = readonly [before: T, after: T];
 type Defaults = BeforeAndAfter<Values>;
 
+/** The broker settings with the default of a time or a size above which records are deleted. */
+const LIMITS = topicSettingNames(({ deletes, type }) => deletes === "even by default" && (type === "long" || type === "int"))
+  .map((name) => defaultsOfSetting(name)[0]!);
+
+const guess = (policy: string, limit: string): Values => new Map(LIMITS.map((name) => [name, limit])).set("log.cleanup.policy", policy);
+
 /** Stand for the start of a broker that cannot be asked. If they lead to different losses, the loss depends on that start. */
-const GUESSES: readonly Values[] = ["delete", "compact", "compact,delete"].flatMap((policy) =>
-  ["-1", "1", "2"].map((limit) =>
-    new Map(
-      ["log.retention.ms", "log.retention.bytes", "log.cleaner.min.compaction.lag.ms", "log.cleaner.delete.retention.ms"]
-        .map((name): [string, string] => [name, limit]),
-    ).set("log.cleanup.policy", policy)
-  )
-);
+const GUESSES = ["delete", "compact", "compact,delete"].flatMap((policy) => ["-1", "1", "2"].map((limit) => guess(policy, limit)));
 
 function defaultsOf([before, after]: BeforeAndAfter<BrokerLayers>, atStart: Values): Defaults {
   const merged = ({ own, ofAll }: BrokerLayers) => new Map([...atStart, ...ofAll, ...own]);

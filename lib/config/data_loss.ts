@@ -3,19 +3,13 @@ import { describeConfigs } from "./describe.ts";
 import { topicSettingByName } from "./names.ts";
 import type { NodeSettings } from "./node_settings.ts";
 import { formatValue } from "./setting.ts";
+import { type DeletingSettingName, topicSettingNames } from "./topic_settings.ts";
 
 /** Effective values by name. A missing value, or null, stands for the default. */
 export type EffectiveSettings = ReadonlyMap<string, string | null>;
 
-/** The topic settings that `lossOfSettings` reads, and whose defaults can delete records. */
-export const CLEANUP_SETTINGS: readonly string[] = [
-  "cleanup.policy",
-  "retention.ms",
-  "retention.bytes",
-  "min.compaction.lag.ms",
-  "delete.retention.ms",
-  "unclean.leader.election.enable",
-];
+/** The topic settings whose defaults can delete records. */
+export const CLEANUP_SETTINGS = topicSettingNames(({ deletes }) => deletes === "even by default");
 
 /** Returns a node's defaults of `CLEANUP_SETTINGS`. Leaves out those without an effect in Barnabas, because they delete nothing. */
 export function cleanupDefaults(settings: NodeSettings): EffectiveSettings {
@@ -36,7 +30,38 @@ interface Cleanup {
   readonly compactionLagMs: number;
   readonly tombstoneMs: number;
   readonly electsUnclean: boolean;
+  /** These two ignore the default of the brokers, which never ends the tiering of a topic. */
+  readonly isTiered: boolean;
+  readonly endsTiering: boolean;
 }
+
+/** Describes the records that are lost, or returns false. */
+type Loss = (old: Cleanup, next: Cleanup) => string | false;
+
+const lossOfTier: Loss = (old, next) =>
+  old.isTiered && next.endsTiering && "all records that have left the disks, and are only in the bucket";
+
+/** The loss by each setting that is declared with `deletes`, in the order in which users read them. */
+const LOSSES: Readonly<Record<DeletingSettingName, Loss>> = {
+  "retention.ms": (old, next) => next.retentionMs < old.retentionMs && `records older than ${durationText(next.retentionMs)}`,
+  "retention.bytes": (old, { retentionBytes }) =>
+    retentionBytes < old.retentionBytes &&
+    `the oldest records of each partition that is larger than ${amountText(retentionBytes, SIZE_UNITS)}`,
+  "cleanup.policy": (old, next) => next.compacts && !old.compacts && "all records but the last of each key, and all without a key",
+  "min.compaction.lag.ms": (old, next) => {
+    if (!old.compacts || !next.compacts) return false;
+    return next.compactionLagMs < old.compactionLagMs &&
+      `records older than ${durationText(next.compactionLagMs)} whose key has a later record`;
+  },
+  "delete.retention.ms": (old, next) => {
+    if (!old.compacts || !next.compacts) return false;
+    return next.tombstoneMs < old.tombstoneMs && `tombstones older than ${durationText(next.tombstoneMs)}`;
+  },
+  "unclean.leader.election.enable": (old, next) =>
+    next.electsUnclean && !old.electsUnclean && "the newest records of a partition whose in-sync replicas all fail",
+  "remote.storage.enable": lossOfTier,
+  "remote.log.delete.on.disable": lossOfTier,
+};
 
 /**
  * Describes the records that a change of settings can delete, for example "records older than 1 hour". Returns null if the new settings
@@ -48,35 +73,15 @@ interface Cleanup {
 export function lossOfSettings(before: EffectiveSettings, after: EffectiveSettings): string | null {
   const old = cleanupOf(before);
   const next = cleanupOf(after);
-  const losses: string[] = [];
-  if (next.retentionMs < old.retentionMs) losses.push(`records older than ${durationText(next.retentionMs)}`);
-  if (next.retentionBytes < old.retentionBytes) {
-    losses.push(`the oldest records of each partition that is larger than ${amountText(next.retentionBytes, SIZE_UNITS)}`);
-  }
-  const compactsEarlier = next.compacts && (!old.compacts || next.compactionLagMs < old.compactionLagMs);
-  if (compactsEarlier) losses.push(old.compacts ? youngerDuplicates(next) : "all records but the last of each key, and all without a key");
-  if (old.compacts && next.compacts && next.tombstoneMs < old.tombstoneMs) {
-    losses.push(`tombstones older than ${durationText(next.tombstoneMs)}`);
-  }
-  if (next.electsUnclean && !old.electsUnclean) losses.push("the newest records of a partition whose in-sync replicas all fail");
-  if (endsTiering(before, after)) losses.push("all records that have left the disks, and are only in the bucket");
-  return losses.length === 0 ? null : losses.join("; ");
+  const losses = new Set(Object.values(LOSSES).flatMap((loss) => loss(old, next) || []));
+  return losses.size === 0 ? null : [...losses].join("; ");
 }
-
-/** Ignores the default of the brokers, which never ends the tiering of a topic. */
-function endsTiering(before: EffectiveSettings, after: EffectiveSettings): boolean {
-  const flag = (settings: EffectiveSettings, name: string) => settings.get(name)?.trim().toLowerCase();
-  return flag(before, "remote.storage.enable") === "true" && flag(after, "remote.storage.enable") === "false" &&
-    flag(after, "remote.log.delete.on.disable") === "true";
-}
-
-const youngerDuplicates = ({ compactionLagMs }: Cleanup): string =>
-  `records older than ${durationText(compactionLagMs)} whose key has a later record`;
 
 function cleanupOf(settings: EffectiveSettings): Cleanup {
   const policies = valueOf(settings, "cleanup.policy").text.split(",").map((policy) => policy.trim());
   const deletes = policies.includes("delete");
-  const amount = (name: string): number => {
+  const flag = (name: DeletingSettingName) => settings.get(name)?.trim().toLowerCase();
+  const amount = (name: DeletingSettingName): number => {
     const { text, multiplier } = valueOf(settings, name);
     // The broker reads "-0" as 0.
     return /^(?:\+?\d+|-0+)$/.test(text) ? Math.abs(Number(text)) * multiplier : Infinity;
@@ -88,11 +93,13 @@ function cleanupOf(settings: EffectiveSettings): Cleanup {
     compactionLagMs: amount("min.compaction.lag.ms"),
     tombstoneMs: amount("delete.retention.ms"),
     electsUnclean: valueOf(settings, "unclean.leader.election.enable").text.toLowerCase() === "true",
+    isTiered: flag("remote.storage.enable") === "true",
+    endsTiering: flag("remote.storage.enable") === "false" && flag("remote.log.delete.on.disable") === "true",
   };
 }
 
 /** Returns the value of a topic setting, and the factor that converts it to the unit of this setting. */
-function valueOf(settings: EffectiveSettings, topicName: string): { readonly text: string; readonly multiplier: number } {
+function valueOf(settings: EffectiveSettings, topicName: DeletingSettingName): { readonly text: string; readonly multiplier: number } {
   const setting = topicSettingByName.get(topicName)!;
   for (const { name, multiplier } of [{ name: topicName, multiplier: 1 }, ...setting.synonyms ?? []]) {
     const text = settings.get(name) ?? null;

@@ -5,9 +5,9 @@ import { type Int64, INT64_MAX } from "../protocol/mod.ts";
 import { type Setting, type SettingValue } from "./setting.ts";
 
 type Declared<Name extends string, T extends SettingValue> = Setting<T> & { readonly name: Name };
-type Extras<T extends SettingValue> = Partial<Omit<Setting<T>, "name" | "type" | "default" | "doc">>;
+export type Extras<T extends SettingValue> = Partial<Omit<Setting<T>, "name" | "type" | "default" | "doc">>;
 
-type Declare<T extends SettingValue> = <const Name extends string>(
+export type Declare<T extends SettingValue> = <const Name extends string>(
   name: Name,
   value: T,
   doc: string,

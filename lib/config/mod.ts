@@ -71,7 +71,7 @@ export {
 } from "./setting.ts";
 export { duringRestore, NO_TIERING, resolveTopicConfig, type TopicConfig, topicValue, withTiering } from "./topic_config.ts";
 export { localRetentionProblems, tieringDefaultProblems } from "./tiering.ts";
-export { topicSettings } from "./topic_settings.ts";
+export { topicSettingNames, topicSettings } from "./topic_settings.ts";
 export { clusterDefaults } from "./node_settings.ts";
 export { type ClusterAddresses, parseCluster } from "./voters.ts";
 export { hostNamesOf, httpNeedsLogin, isHttpRestricted } from "./security/http.ts";

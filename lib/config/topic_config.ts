@@ -5,6 +5,7 @@ import type { LogSettings } from "../storage/types.ts";
 import type { BrokerSettings } from "./node_settings.ts";
 import { topicSettingByName } from "./names.ts";
 import { parseValue, type SettingValue } from "./setting.ts";
+import type { TopicSettingName } from "./topic_settings.ts";
 
 export interface TopicConfig {
   readonly log: LogSettings;
@@ -32,7 +33,7 @@ export const NO_TIERING: TieringConfig = { isEnabled: false, isEnding: false, lo
 const NO_REPLICAS: ReadonlySet<string> = new Set();
 
 /** Returns the value that a topic has of its own, or `otherwise`. */
-export function topicValue<T extends SettingValue | null>(overrides: ReadonlyMap<string, string>, name: string, otherwise: T): T {
+export function topicValue<T extends SettingValue | null>(overrides: ReadonlyMap<string, string>, name: TopicSettingName, otherwise: T): T {
   const text = overrides.get(name);
   const parsed = text === undefined ? null : parseValue(topicSettingByName.get(name)!, text);
   return parsed?.ok ? parsed.value as T : otherwise;
@@ -44,16 +45,16 @@ export function topicValue<T extends SettingValue | null>(overrides: ReadonlyMap
  * @param isTiered whether tiering has begun. Only the topic's own settings end it, so that a forgotten flag deletes no records.
  */
 export function resolveTopicConfig(overrides: ReadonlyMap<string, string>, broker: BrokerSettings, isTiered = false): TopicConfig {
-  const own = <T extends SettingValue | null>(name: string, otherwise: T): T => topicValue(overrides, name, otherwise);
-  const ownNumber = (name: string, otherwise: Int64) => toNumberOrInfinity(own(name, otherwise));
-  const replicas = (name: string) => overrides.has(name) ? new Set(own<readonly string[]>(name, [])) : NO_REPLICAS;
+  const own = <T extends SettingValue | null>(name: TopicSettingName, otherwise: T): T => topicValue(overrides, name, otherwise);
+  const ownNumber = (name: TopicSettingName, otherwise: Int64) => toNumberOrInfinity(own(name, otherwise));
+  const replicas = (name: TopicSettingName) => overrides.has(name) ? new Set(own<readonly string[]>(name, [])) : NO_REPLICAS;
   const cleanup = own("cleanup.policy", broker.logCleanupPolicy);
   const isCompacted = cleanup.includes("compact");
   const isEnding = !own("remote.storage.enable", true) && own("remote.log.delete.on.disable", false);
   const isRemote = isTiered ? !isEnding : own("remote.storage.enable", broker.logRemoteStorageEnable);
   const keepsAll = isCompacted || own("remote.log.copy.disable", false);
   // With -2, records leave the disks when they are deleted, or when space is short.
-  const localLimit = (name: string, otherwise: Int64) => keepsAll ? -1 : Math.max(-1, ownNumber(name, otherwise));
+  const localLimit = (name: TopicSettingName, otherwise: Int64) => keepsAll ? -1 : Math.max(-1, ownNumber(name, otherwise));
   return {
     tiering: {
       isEnabled: isRemote && !isCompacted && own("bucket.enable", true),

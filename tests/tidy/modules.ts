@@ -242,7 +242,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   transfer: {
     imports: {
       client: "reads and writes clusters",
-      config: "which settings delete records",
+      config: "which settings delete records, and which a copy needs",
       io: "the files of backups, deadlines",
       protocol: "record batches and messages",
       registry: "finds the mirrored schemas that would not work",

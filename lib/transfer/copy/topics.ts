@@ -1,20 +1,14 @@
 /** Answers "which settings does a copy need?", and plans the topics of a restore or a mirror (decision 72). */
 import type { ConfigChange, ConfigEntry, NewTopic, TopicView } from "../../client/mod.ts";
+import { topicSettingNames } from "../../config/mod.ts";
 import { MIN_IN_SYNC_CONFIG, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { Session } from "./session.ts";
 import { changeSettings, ownSettings, settingsIn, textOf } from "./settings.ts";
 import { type Settings, TransferFailed } from "./types.ts";
 
 /** Settings that decide which records a topic accepts and keeps. A copy needs their values also if the topic inherits them. */
-const ESSENTIAL = new Set([
-  "cleanup.policy",
-  "retention.ms",
-  "retention.bytes",
-  "delete.retention.ms",
-  "min.compaction.lag.ms",
-  "max.message.bytes",
-  "message.timestamp.type",
-]);
+const ESSENTIAL = new Set(topicSettingNames(({ copied }) => copied === "always"));
+const KEPT_BY_TARGET = new Set(topicSettingNames(({ copied }) => copied === "if set, or else the target keeps its own"));
 
 const TIERING = "remote.storage.enable";
 
@@ -100,7 +94,7 @@ export function changesOf({ notes }: Session, target: TopicView, ofSource: Topic
   // The target has other disks, so its operator may choose tiered storage there.
   const wanted: Record<string, string> = {
     ...Object.fromEntries(differing),
-    ...only(ofTarget.own, (name) => name.startsWith("local.retention.")),
+    ...only(ofTarget.own, (name) => KEPT_BY_TARGET.has(name)),
     ...ofSource.own,
     ...only(ofTarget.own, (name) => name === TIERING),
   };

@@ -2,9 +2,9 @@
 import { suggestion } from "../base/mod.ts";
 import { parseInt64 } from "../protocol/mod.ts";
 import type { ConfigResourceType } from "../state/metadata/image.ts";
-import { brokerSettingOf, settingsOf } from "./names.ts";
-import { formatValue, parseValue } from "./setting.ts";
-import { unsupportedRule } from "./unsupported_settings.ts";
+import { brokerSettingOf, settingsOf } from "./declarations/names.ts";
+import { formatValue, parseValue } from "./declarations/setting.ts";
+import { unsupportedRule } from "./declarations/unsupported_settings.ts";
 
 /** Validates a new value for a setting. Returns an error message, or null if the change is allowed. */
 export function checkConfig(type: ConfigResourceType, name: string, value: string): string | null {

@@ -3,10 +3,10 @@
  * settings (flags, environment, file), defaults.
  */
 import { type ConfiguredMinInSync, type Int64, MIN_IN_SYNC_CONFIG } from "../protocol/mod.ts";
-import { type BrokerSettingName, brokerSettings, type BrokerValues } from "./broker_settings.ts";
-import { type Key, keyOf } from "./declare.ts";
-import { brokerSettingByName } from "./names.ts";
-import { formatValue, parseValue, type Setting, type SettingValue, unitMs } from "./setting.ts";
+import { type BrokerSettingName, brokerSettings, type BrokerValues } from "./declarations/broker_settings.ts";
+import { type Key, keyOf } from "./declarations/declare.ts";
+import { brokerSettingByName } from "./declarations/names.ts";
+import { formatValue, parseValue, type Setting, type SettingValue, unitMs } from "./declarations/setting.ts";
 
 /** Kafka's codes for the source of a value. */
 export const CONFIG_SOURCE_CODES = {

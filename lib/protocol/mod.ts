@@ -1,11 +1,11 @@
 /** Entry point of `protocol`: encodes and decodes Kafka's messages and record batches. Does no I/O and uses no clock. */
 export * from "./acls.ts";
-export * from "./envelope.ts";
+export * from "./framing/envelope.ts";
 export * from "./errors.ts";
-export * from "./frame.ts";
-export * from "./frame_splitter.ts";
+export * from "./framing/frame.ts";
+export * from "./framing/frame_splitter.ts";
 export * from "./group_offsets.ts";
-export * from "./header.ts";
+export * from "./framing/header.ts";
 export * from "./ids.ts";
 export * from "./member_data.ts";
 export * from "./own_apis.ts";

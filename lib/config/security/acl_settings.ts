@@ -1,5 +1,5 @@
 /** Settings of the authorizer. */
-import { flag, text } from "../declare.ts";
+import { flag, text } from "../declarations/declare.ts";
 
 export const STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 

@@ -1,7 +1,16 @@
 /** Decides whether the HTTP API needs a login. It must not offer a way around the logins of the Kafka listeners. */
-import { adminProtocolOf, httpListenersOf, isLoopback, isWildcard, parseAddress, parseListeners, usesSasl, usesTls } from "../listeners.ts";
+import {
+  adminProtocolOf,
+  httpListenersOf,
+  isLoopback,
+  isWildcard,
+  parseAddress,
+  parseListeners,
+  usesSasl,
+  usesTls,
+} from "../addresses/listeners.ts";
 import type { NodeSettings } from "../node_settings.ts";
-import { parseCluster } from "../voters.ts";
+import { parseCluster } from "../addresses/voters.ts";
 import { peerSecurityOf } from "./peers.ts";
 
 /**

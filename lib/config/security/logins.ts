@@ -9,7 +9,7 @@ import {
   type SaslMechanism,
   toNumberOrInfinity,
 } from "../../protocol/mod.ts";
-import { ADMIN_LISTENER, adminProtocolOf, parseListeners, usesSasl } from "../listeners.ts";
+import { ADMIN_LISTENER, adminProtocolOf, parseListeners, usesSasl } from "../addresses/listeners.ts";
 import type { BrokerSettings, NodeSettings } from "../node_settings.ts";
 import { DEFAULT_SCOPES } from "./sasl_settings.ts";
 

@@ -1,7 +1,15 @@
 /** Finds the listeners that other machines can use without authentication (decision 8). */
-import { ADMIN_LISTENER, formatAddress, httpListenersOf, isLoopback, listenerProtocolOf, parseAddress, usesSasl } from "../listeners.ts";
+import {
+  ADMIN_LISTENER,
+  formatAddress,
+  httpListenersOf,
+  isLoopback,
+  listenerProtocolOf,
+  parseAddress,
+  usesSasl,
+} from "../addresses/listeners.ts";
 import type { NodeSettings } from "../node_settings.ts";
-import { parseCluster } from "../voters.ts";
+import { parseCluster } from "../addresses/voters.ts";
 import { httpNeedsLogin } from "./http.ts";
 import { arePeersAuthenticated } from "./peers.ts";
 

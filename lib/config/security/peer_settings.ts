@@ -1,5 +1,5 @@
 /** Settings of the encryption and authentication between the nodes of a cluster. */
-import { list, password, text } from "../declare.ts";
+import { list, password, text } from "../declarations/declare.ts";
 
 const STAGE = { own: true, oneOf: ["accept", "use", "require"] } as const;
 const STAGES = '"accept" from other nodes, also "use" towards them, or "require"';

@@ -2,7 +2,7 @@
  * Derives from the settings how the nodes of a cluster encrypt and authenticate their connections. Apache Kafka has one listener for
  * metadata and one for records. Barnabas sends both through one listener, which must be as safe as each of the two (decision 50).
  */
-import { listenerProtocolOf, type SecurityProtocol, usesSasl, usesTls } from "../listeners.ts";
+import { listenerProtocolOf, type SecurityProtocol, usesSasl, usesTls } from "../addresses/listeners.ts";
 import type { BrokerSettings, NodeSettings } from "../node_settings.ts";
 import { brokerLoginOf } from "./logins.ts";
 

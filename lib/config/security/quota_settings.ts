@@ -1,5 +1,5 @@
 /** Settings of client quotas. The quotas themselves are in the metadata. */
-import { int } from "../declare.ts";
+import { int } from "../declarations/declare.ts";
 
 export const quotaSettings = [
   int("quota.window.num", 11, "Number of windows of unused quota that a client can save up for a burst", { min: 1 }),

@@ -1,6 +1,6 @@
 /** Settings of logins. Most can have their own value for a listener, or for a mechanism of a listener. */
 import { SASL_MECHANISMS } from "../../protocol/mod.ts";
-import { durationMs, flag, int, list, password, text } from "../declare.ts";
+import { durationMs, flag, int, list, password, text } from "../declarations/declare.ts";
 
 export const DEFAULT_SCOPES = ["openid", "profile", "email"];
 

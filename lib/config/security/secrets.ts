@@ -2,8 +2,8 @@
  * Takes the values of settings from files and environment variables: Kafka's config providers (KIP-297), names that end in `.file`, and the
  * variables of Kafka's images. Only startup settings are resolved. A value from an API never is (CVE-2024-31141).
  */
-import { brokerSettingOf } from "../names.ts";
-import { parseProperties } from "../properties.ts";
+import { brokerSettingOf } from "../declarations/names.ts";
+import { parseProperties } from "../loading/properties.ts";
 
 /** The text of each file by its path, or the error from reading it. */
 export type FileTexts = ReadonlyMap<string, string | Error>;

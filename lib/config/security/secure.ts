@@ -1,5 +1,5 @@
 /** The settings that a secrets directory stands for (decision 51): TLS, logins and ACLs on all listeners. */
-import { ADMIN_LISTENER, httpListenersOf, isWildcard, parseAddress } from "../listeners.ts";
+import { ADMIN_LISTENER, httpListenersOf, isWildcard, parseAddress } from "../addresses/listeners.ts";
 import type { BrokerSettings } from "../node_settings.ts";
 import { STANDARD_AUTHORIZER } from "./acl_settings.ts";
 import { contentOf } from "./secrets.ts";

@@ -1,5 +1,5 @@
 /** Settings of a node that takes its security from a secrets directory. */
-import { list, text } from "../declare.ts";
+import { list, text } from "../declarations/declare.ts";
 
 export const secretsSettings = [
   text("secrets.dir", "", 'Directory from "barnabas secrets init". If set, all listeners require TLS and logins, and ACLs are on', {

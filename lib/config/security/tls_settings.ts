@@ -1,5 +1,5 @@
 /** Settings of TLS. Each listener can have its own values. */
-import { flag, list, password, text } from "../declare.ts";
+import { flag, list, password, text } from "../declarations/declare.ts";
 import { MAPPING_RULES } from "./principal_rules.ts";
 
 const perListener = { perListener: true } as const;

@@ -19,7 +19,7 @@ const YIELD_KEY = 10_009;
 const QUORUM_KEY = 10_010;
 const FACTS_KEY = 10_040;
 
-/** A metadata command for the controller, encoded as in `state/metadata/command_codec.ts`. */
+/** A metadata command for the controller, encoded as in `state/metadata/encoding/command_codec.ts`. */
 export const Command = api(
   "PeerCommand",
   message({

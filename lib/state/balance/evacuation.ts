@@ -2,7 +2,7 @@
 import type { NodeId } from "../../protocol/mod.ts";
 import { newReplicas } from "../metadata/partitions/moves.ts";
 import { bestBroker } from "../metadata/partitions/spread.ts";
-import { growsWithCluster } from "../metadata/topic_name.ts";
+import { growsWithCluster } from "../metadata/topics/topic_name.ts";
 import type { Layout, Placed } from "./layout.ts";
 import type { Obstacle, Steps } from "./types.ts";
 

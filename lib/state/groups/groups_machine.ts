@@ -5,18 +5,26 @@
  * Membership changes take effect at once. Committed offsets become visible only when they are durable.
  */
 import type { KafkaErrorName } from "../../protocol/errors.ts";
-import { cleanUp, commit, deleteGroups, deleteObsoleteOffsets, deleteOffsets, deleteTopicOffsets, endTransaction } from "./commits.ts";
+import {
+  cleanUp,
+  commit,
+  deleteGroups,
+  deleteObsoleteOffsets,
+  deleteOffsets,
+  deleteTopicOffsets,
+  endTransaction,
+} from "./offsets/commits.ts";
 import { heartbeatWithClassic, joinWithClassic, leaveWithClassic, syncWithClassic } from "./consumer/classic_member.ts";
 import { refuseConsumerFetch } from "./consumer/commits.ts";
 import { consumerHeartbeat } from "./consumer/heartbeat.ts";
 import { loadedConsumerGroups, replayConsumerRecord } from "./consumer/loading.ts";
 import { describeConsumerGroup } from "./consumer/reads.ts";
 import type { DescribedConsumerGroup, Topics } from "./consumer/types.ts";
-import { ClassicGroup } from "./group.ts";
-import { join } from "./join.ts";
-import type { TopicOffsets } from "./offset_table.ts";
-import { prepareRebalance } from "./rebalance.ts";
-import { expired, heartbeat, leave, sync } from "./session.ts";
+import { ClassicGroup } from "./classic/group.ts";
+import { join } from "./classic/join.ts";
+import type { TopicOffsets } from "./offsets/offset_table.ts";
+import { prepareRebalance } from "./classic/rebalance.ts";
+import { expired, heartbeat, leave, sync } from "./classic/session.ts";
 import { shareHeartbeat } from "./share/heartbeat.ts";
 import { loadedShareGroups, replayShareRecord } from "./share/lifecycle.ts";
 import { changePositions } from "./share/positions.ts";

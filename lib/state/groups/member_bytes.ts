@@ -1,5 +1,5 @@
 /** Estimates the memory of what clients choose for a member. A client that may join only one group must not be able to fill a node. */
-import { topicCountOf } from "./subscription.ts";
+import { topicCountOf } from "./classic/subscription.ts";
 import type { MemberProtocol } from "./types.ts";
 
 /** Memory of a topic name or a protocol, without its content. */

@@ -6,10 +6,10 @@ import type { KafkaErrorName } from "../../protocol/errors.ts";
 import type { TransactionMarker } from "../../protocol/records/mod.ts";
 import type { ConsumerGroup, ConsumerTimerTarget } from "./consumer/group.ts";
 import { type Expiry, ExpiryQueue } from "./expiry_queue.ts";
-import { type ClassicGroup, type ClassicTimerTarget, EMPTY_BYTES, type Member } from "./group.ts";
-import { OffsetTable } from "./offset_table.ts";
+import { type ClassicGroup, type ClassicTimerTarget, EMPTY_BYTES, type Member } from "./classic/group.ts";
+import { OffsetTable } from "./offsets/offset_table.ts";
 import type { ShareGroup, ShareTimerTarget } from "./share/group.ts";
-import { TransactionalOffsets } from "./transactional_offsets.ts";
+import { TransactionalOffsets } from "./offsets/transactional_offsets.ts";
 import type { GroupRecord, GroupSettings, HeartbeatReply, JoinReply, Now, ProducerIdentity, Reply, RequestId, SyncReply } from "./types.ts";
 
 /** Purpose of a timer: the timeout that expires, and its group or member. */

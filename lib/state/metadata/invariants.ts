@@ -7,7 +7,7 @@ import type { NodeId } from "../../protocol/ids.ts";
 import { isActive } from "./nodes/decide_brokers.ts";
 import { topicWithReplicaOn } from "./nodes/decide_nodes.ts";
 import type { PartitionImage, TopicImage } from "./image.ts";
-import { levelOfRecord, type MetadataRecord } from "./records.ts";
+import { levelOfRecord, type MetadataRecord } from "./encoding/records.ts";
 import type { MetadataState } from "./state.ts";
 import { VERSION_FEATURE, versionLevel } from "./version_level.ts";
 

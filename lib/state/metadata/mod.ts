@@ -1,9 +1,9 @@
 /** The cluster metadata as a replicated state machine. */
 export * from "./commands.ts";
-export { decodeCommand, decodeReply, encodeCommand, encodeReply } from "./command_codec.ts";
+export { decodeCommand, decodeReply, encodeCommand, encodeReply } from "./encoding/command_codec.ts";
 
-export { hasTieredPartitions, isTiered } from "./decide_tiers.ts";
-export { topicToDelete } from "./decide_topics.ts";
+export { hasTieredPartitions, isTiered } from "./bucket/decide_tiers.ts";
+export { topicToDelete } from "./topics/decide_topics.ts";
 export { deltaBetween } from "./delta.ts";
 export { refusalOfRemoval } from "./nodes/decide_leaving.ts";
 export { preferredElectionResult } from "./partitions/decide_leaders.ts";
@@ -14,7 +14,14 @@ export { FEATURE_LEVELS, featureLevel, featureLevels } from "./features.ts";
 export type * from "./image.ts";
 export { RESCUE_WALL_MS, TERMS_MAX } from "./image.ts";
 export { MetadataMachine } from "./machine.ts";
-export { decodeIdAndLevel, decodeRecords, encodeRecords, levelOfRecord, type MetadataRecord, UnreadableMetadata } from "./records.ts";
+export {
+  decodeIdAndLevel,
+  decodeRecords,
+  encodeRecords,
+  levelOfRecord,
+  type MetadataRecord,
+  UnreadableMetadata,
+} from "./encoding/records.ts";
 export {
   isMoving,
   isUnderReplicated,
@@ -31,15 +38,15 @@ export {
   isProtectedTopic,
   ONLY_REPLICA,
   recordDeletionProblem,
-} from "./protected_topics.ts";
+} from "./topics/protected_topics.ts";
 export { type MetadataRules, PARTITIONS_PER_REQUEST_MAX } from "./rules.ts";
 export { movesForReplicationFactor } from "./partitions/replication_factor.ts";
 export { rescueRecords } from "./nodes/rescue.ts";
 export { directoryIdOf, QUORUM_SIZE_CONFIG, refusalOfVoterChange } from "./nodes/decide_voters.ts";
-export { stateChecksum } from "./checksum.ts";
-export { decodeSnapshot, encodeSnapshot, snapshotHash, stateHash } from "./snapshot.ts";
+export { stateChecksum } from "./encoding/checksum.ts";
+export { decodeSnapshot, encodeSnapshot, snapshotHash, stateHash } from "./encoding/snapshot.ts";
 export { MetadataState } from "./state.ts";
 export * from "./version_level.ts";
-export { isInternalTopic, topicNameProblem } from "./topic_name.ts";
+export { isInternalTopic, topicNameProblem } from "./topics/topic_name.ts";
 export { Spread } from "./partitions/spread.ts";
 export { topicWithReplicaOn } from "./nodes/decide_nodes.ts";

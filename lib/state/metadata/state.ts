@@ -4,7 +4,7 @@
  */
 import { type NodeId, type ProducerId, producerId, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import { AccessState } from "../access/state.ts";
-import { configBytesOf } from "./config_budget.ts";
+import { configBytesOf } from "./configs/config_budget.ts";
 import { DeltaRecorder } from "./delta.ts";
 import type {
   BrokerImage,
@@ -19,7 +19,7 @@ import type {
   TopicRestore,
 } from "./image.ts";
 import { TERMS_MAX } from "./image.ts";
-import type { MetadataRecord } from "./records.ts";
+import type { MetadataRecord } from "./encoding/records.ts";
 
 /**
  * Maximum number of deleted topic ids to remember. If more topics are deleted while a node is down, some of their logs stay on its disk.

@@ -59,13 +59,13 @@ export const PLANTED: readonly PlantedBug[] = [
   ),
   planted(
     "a commit of an older generation is accepted",
-    "lib/state/groups/commits.ts",
+    "lib/state/groups/offsets/commits.ts",
     'if (generation !== group.generation) return "ILLEGAL_GENERATION";',
     'if (generation > group.generation) return "ILLEGAL_GENERATION";',
   ),
   planted(
     "a commit is acknowledged before it is durable",
-    "lib/state/groups/commits.ts",
+    "lib/state/groups/offsets/commits.ts",
     `  const reply: CommitReply = { error: "NONE", topics };
   if (records.length === 0) return context.reply(command.requestId, reply);
   context.append(records, (later, error) => later.reply(command.requestId, error === null ? reply : { error, topics: [] }));
@@ -81,7 +81,7 @@ function refuseCommit(`,
   ),
   planted(
     "a member stays in its group after its session has expired",
-    "lib/state/groups/session.ts",
+    "lib/state/groups/classic/session.ts",
     `      removeMember(context, group, member);
       return rebalanceAfterRemoval(context, group);
     }
@@ -208,13 +208,13 @@ function refuseCommit(`,
   ),
   planted(
     "lost wakeup: joins when the last member has joined",
-    "lib/state/groups/rebalance.ts",
+    "lib/state/groups/classic/rebalance.ts",
     'if (group.state === "PreparingRebalance" && group.initialDelay === null && group.allJoined) completeJoin(context, group);\n}\n\n/** Completes the rebalance after',
     'if (group.state === "PreparingRebalance" && group.initialDelay !== null && group.allJoined) completeJoin(context, group);\n}\n\n/** Completes the rebalance after',
   ),
   planted(
     "lost wakeup: syncs that arrive before that of the leader",
-    "lib/state/groups/session.ts",
+    "lib/state/groups/classic/session.ts",
     "if (later.answerSync(member, error === null ? assignmentOf(group, member) : syncRefused(error))) later.keepAlive(member);",
     "if (member.memberId !== group.leader) continue;\n      if (later.answerSync(member, error === null ? assignmentOf(group, member) : syncRefused(error))) later.keepAlive(member);",
   ),

@@ -97,7 +97,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "committed offsets have a single copy",
     suite,
-    file: "lib/state/metadata/decide_topics.ts",
+    file: "lib/state/metadata/topics/decide_topics.ts",
     line: "Math.min(wanted, Math.max(1, brokerCount, Math.min(3, brokerCount + awaited)))",
     wrong: "1",
   },

@@ -39,7 +39,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: "a snapshot forgets which producer ids were allocated",
     suite,
-    file: "lib/state/metadata/snapshot.ts",
+    file: "lib/state/metadata/encoding/snapshot.ts",
     line: '  if (state.nextProducerId > 0) yield { type: "producerIdsReserved", next: producerId(state.nextProducerId) };',
     wrong: "  void producerId;",
   },

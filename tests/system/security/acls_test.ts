@@ -8,7 +8,7 @@ import { STANDARD_AUTHORIZER } from "../../../lib/config/security/acl_settings.t
 import { nextTurn } from "../../../lib/io/mod.ts";
 import * as protocol from "../../../lib/protocol/mod.ts";
 import { QUEUE_HANDLERS } from "../../../lib/queues/mod.ts";
-import { decodeSnapshot, encodeSnapshot } from "../../../lib/state/metadata/snapshot.ts";
+import { decodeSnapshot, encodeSnapshot } from "../../../lib/state/metadata/encoding/snapshot.ts";
 import type { MetadataState } from "../../../lib/state/metadata/state.ts";
 import { type AccessRecord, authorize } from "../../../lib/state/mod.ts";
 import { KafkaClient } from "../../support/node/kafka_client.ts";

@@ -3,7 +3,7 @@
  * change. Source: KIP-848 (online migration).
  */
 import type { KafkaErrorName } from "../../../protocol/errors.ts";
-import { join } from "../join.ts";
+import { join } from "../classic/join.ts";
 import { protocolBytes } from "../member_bytes.ts";
 import { heartbeatReply, joinRefused, type StepContext, syncRefused } from "../state.ts";
 import type { HeartbeatCommand, JoinCommand, JoinReply, LeaveCommand, LeaveReply, MemberFence, SyncCommand, SyncReply } from "../types.ts";

@@ -3,9 +3,9 @@
  * first KIP-848 member joins, and downgraded when the last KIP-848 member leaves. Source: KIP-848 (online migration).
  */
 import type { Uuid } from "../../../protocol/ids.ts";
-import { ClassicGroup, EMPTY_BYTES } from "../group.ts";
-import { prepareRebalance, removePendingMember } from "../rebalance.ts";
-import { appendGroup } from "../save.ts";
+import { ClassicGroup, EMPTY_BYTES } from "../classic/group.ts";
+import { prepareRebalance, removePendingMember } from "../classic/rebalance.ts";
+import { appendGroup } from "../classic/save.ts";
 import { joinRefused, type StepContext, syncRefused } from "../state.ts";
 import type { StoredGroup } from "../types.ts";
 import { readAssignment, readSubscription, writeAssignment } from "./classic_protocol.ts";

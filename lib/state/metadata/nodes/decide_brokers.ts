@@ -13,10 +13,10 @@ import type { BrokerInstance, BrokerToRegister } from "../commands.ts";
 import { LOST_BROKER_EPOCH, type PartitionImage, type TopicImage } from "../image.ts";
 import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withDoubt, withInSync } from "../partitions/leadership.ts";
 import { targetReplicas } from "../partitions/moves.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 import { type MetadataRules, minInSyncOf } from "../rules.ts";
 import type { MetadataState } from "../state.ts";
-import { growsWithCluster } from "../topic_name.ts";
+import { growsWithCluster } from "../topics/topic_name.ts";
 import { VERSION_LEVELS, versionLevel } from "../version_level.ts";
 
 /**

@@ -5,10 +5,10 @@ import { done, type Refusal, refused, type Result } from "../commands.ts";
 import { changePartitions, withReplica } from "./decide_brokers.ts";
 import type { MetadataImage } from "../image.ts";
 import { originalReplicas, targetReplicas, withTarget } from "../partitions/moves.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 import type { MetadataRules } from "../rules.ts";
 import type { MetadataState } from "../state.ts";
-import { growsWithCluster } from "../topic_name.ts";
+import { growsWithCluster } from "../topics/topic_name.ts";
 
 type Decided = Decision<MetadataRecord, readonly [Result<null>]>;
 

@@ -3,7 +3,7 @@ import { type NodeId, nodeId, ZERO_UUID } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
 import { done, type NodeListToCreate, type NodeToJoin, type Refusal, refused, type Result } from "../commands.ts";
 import type { MetadataImage, NodeImage } from "../image.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 import type { MetadataState } from "../state.ts";
 
 type Decided<T> = Decision<MetadataRecord, readonly [Result<T>]>;

@@ -6,7 +6,7 @@ import { type NodeId, type Uuid, ZERO_UUID } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
 import { done, type Refusal, refused, type Result, type VoterToChange } from "../commands.ts";
 import type { MetadataImage } from "../image.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 
 export const QUORUM_SIZE_CONFIG = "controller.quorum.size";
 

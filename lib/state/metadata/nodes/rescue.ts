@@ -2,7 +2,7 @@
 import { type NodeId, producerId, type Uuid } from "../../../protocol/mod.ts";
 import { changePartitions } from "./decide_brokers.ts";
 import { LOST_BROKER_EPOCH, type PartitionImage } from "../image.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 import type { MetadataState } from "../state.ts";
 import { VERSION_LEVELS, versionLevel } from "../version_level.ts";
 

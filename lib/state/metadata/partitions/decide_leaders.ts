@@ -25,7 +25,7 @@ import {
   withoutDoubt,
 } from "./leadership.ts";
 import { endMove, mayEndMove } from "./moves.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 import { type MetadataRules, minInSyncOf } from "../rules.ts";
 import type { MetadataState } from "../state.ts";
 

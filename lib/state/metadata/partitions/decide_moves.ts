@@ -6,7 +6,7 @@ import { ChangedPartitions } from "./decide_leaders.ts";
 import type { PartitionImage, TopicImage } from "../image.ts";
 import { isMoving, originalReplicas, withTarget } from "./moves.ts";
 import { pinRecords } from "./pins.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 import type { MetadataState } from "../state.ts";
 
 export function reassignPartitions(

@@ -8,7 +8,7 @@ import type { BrokerInstance } from "../commands.ts";
 import { changePartitions, isActive, isCurrent } from "../nodes/decide_brokers.ts";
 import type { MetadataImage, PartitionImage } from "../image.ts";
 import { electLeader, shrinkInSync, withLeader } from "./leadership.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 import { type MetadataRules, minInSyncOf } from "../rules.ts";
 import type { MetadataState } from "../state.ts";
 

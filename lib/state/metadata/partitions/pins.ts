@@ -2,7 +2,7 @@
 import type { Decision } from "../../machine.ts";
 import { done, refused, type Result } from "../commands.ts";
 import type { MetadataImage, TopicImage } from "../image.ts";
-import type { MetadataRecord } from "../records.ts";
+import type { MetadataRecord } from "../encoding/records.ts";
 
 /** Returns the records for topics that were placed by hand. With one broker, the user had no choice, so nothing is pinned. */
 export function pinRecords(image: MetadataImage, topics: Iterable<TopicImage>): MetadataRecord[] {

@@ -10,7 +10,7 @@ import {
   encodeSubscription,
 } from "../../../../lib/client/consumer/group/member_data.ts";
 import { decodeGroupRecord, encodeGroupRecord } from "../../../../lib/state/groups/mod.ts";
-import { subscribedTopics } from "../../../../lib/state/groups/subscription.ts";
+import { subscribedTopics } from "../../../../lib/state/groups/classic/subscription.ts";
 import {
   decodeRecords,
   decodeSnapshot,
@@ -20,7 +20,7 @@ import {
   stateHash,
   UnreadableMetadata,
 } from "../../../../lib/state/metadata/mod.ts";
-import * as schemas from "../../../../lib/state/metadata/schemas.ts";
+import * as schemas from "../../../../lib/state/metadata/encoding/schemas.ts";
 import type { Draws } from "../../../../lib/sim/random.ts";
 import { encodedMessage, type ValueSource, withOtherLength } from "../message_values.ts";
 import { mutate, spliced } from "../mutate.ts";

@@ -4,9 +4,9 @@ import { Draws } from "../../../../lib/sim/mod.ts";
 import { NOT_JOINED } from "../../../../lib/state/groups/consumer/assignment.ts";
 import { writeAssignment } from "../../../../lib/state/groups/consumer/classic_protocol.ts";
 import { checkStep, checkTarget } from "../../../../lib/state/groups/consumer/invariants.ts";
-import { ClassicGroup } from "../../../../lib/state/groups/group.ts";
+import { ClassicGroup } from "../../../../lib/state/groups/classic/group.ts";
 import { type Command, type Effects, type GroupAppend, GroupsMachine } from "../../../../lib/state/groups/mod.ts";
-import { OffsetTable, offsetTombstone } from "../../../../lib/state/groups/offset_table.ts";
+import { OffsetTable, offsetTombstone } from "../../../../lib/state/groups/offsets/offset_table.ts";
 import { ConsumerGroups, topicId } from "./consumer/consumer_groups.ts";
 import { SETTINGS } from "./scenario.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { subscribedTopics } from "../../../../lib/state/groups/subscription.ts";
+import { subscribedTopics } from "../../../../lib/state/groups/classic/subscription.ts";
 import { subscription } from "./scenario.ts";
 
 test("subscribedTopics() returns the topics and ignores later fields", () => {

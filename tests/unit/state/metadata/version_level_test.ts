@@ -30,7 +30,7 @@ test("decodeRecords() refuses a version level that this version does not have", 
 });
 
 test('each tagged field of a record has a version level. See "Change a format" in CONTRIBUTING.md before you add one here', () => {
-  const source = readFileSync(new URL("../../../../lib/state/metadata/schemas.ts", import.meta.url), "utf8");
+  const source = readFileSync(new URL("../../../../lib/state/metadata/encoding/schemas.ts", import.meta.url), "utf8");
   const fieldsByLevel = [["elr", "uncleanEpoch", "neverInSync", "directoryId", "adding", "removing", "neededManifest"], [
     "doubtful",
   ], ["neededChecksum", "announcedManifest", "announcedId", "isRescued", "isAhead", "offlineExpiryMs"]];

@@ -57,7 +57,7 @@ export interface AdminSecurity {
   readonly origins?: readonly string[];
   /** Host names in the settings of this node's listeners. */
   readonly hosts?: readonly string[];
-  /** The share `httpConnections` of the node's memory. Default: no limit. */
+  /** The budget `httpConnections` of the node's memory. Default: no limit. */
   readonly memoryBytes?: number;
 }
 

@@ -99,7 +99,7 @@ export class MemoryPool {
     }
   }
 
-  /** Returns the waiter whose client would hold least afterward, or null if each client would exceed its share. */
+  /** Returns the waiter whose client would hold least afterward, or null if each client would exceed its part. */
   #nextWaiter(): Waiter | null {
     let next: Waiter | null = null;
     let leastBytes = this.#clientBytesMax + 1;

@@ -20,7 +20,7 @@ const INDEX_CACHE_FRACTION = 1 / 32;
 const RECOVERY_FRACTION = 1 / 8;
 
 /** Returns `wanted`, or a fraction of the node's memory if that is less. */
-const fitting = (wanted: number, memoryBytes: number, share: number): number => Math.min(wanted, Math.floor(memoryBytes * share));
+const fitting = (wanted: number, memoryBytes: number, fraction: number): number => Math.min(wanted, Math.floor(memoryBytes * fraction));
 
 export function storageSettings(settings: BrokerSettings, inMemory: boolean, memoryBytes: number): StorageSettings {
   return {

@@ -1,7 +1,7 @@
 /** Entry point of the storage module. `openStorage` opens a data directory and recovers its content. */
 import { type Io, IoFailed } from "../io/mod.ts";
 import { claimDataDirectory, META_FILE, refusedBySystem } from "./directory/data_directory.ts";
-import { MANIFEST_FILE, readManifest } from "./checkpoint/manifest.ts";
+import { CHECKPOINT_FILE, readCheckpointFile } from "./checkpoint/checkpoint_file.ts";
 import { NodeStorage } from "./node_storage.ts";
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "./settings.ts";
 
@@ -56,16 +56,16 @@ export async function openStorage(
         path: `${directory}/${META_FILE}`,
       });
     }
-    let manifest = await readManifest(io, directory, deadline);
-    if (manifest === "damaged") {
-      all.log("warn", `The checkpoint is damaged: ${REBUILD}`, { path: `${directory}/${MANIFEST_FILE}` });
-      manifest = null;
-    } else if (manifest === null && !claim.isNew) {
-      all.log("warn", `The checkpoint is missing: ${REBUILD}`, { path: `${directory}/${MANIFEST_FILE}` });
+    let checkpointFile = await readCheckpointFile(io, directory, deadline);
+    if (checkpointFile === "damaged") {
+      all.log("warn", `The checkpoint is damaged: ${REBUILD}`, { path: `${directory}/${CHECKPOINT_FILE}` });
+      checkpointFile = null;
+    } else if (checkpointFile === null && !claim.isNew) {
+      all.log("warn", `The checkpoint is missing: ${REBUILD}`, { path: `${directory}/${CHECKPOINT_FILE}` });
     }
     const storage = new NodeStorage(io, all, directory, claim);
     try {
-      await storage.start(manifest);
+      await storage.start(checkpointFile);
       if (isServing) storage.beginBackgroundWork();
     } catch (error) {
       await storage.abandon();

@@ -16,7 +16,7 @@ import { SegmentSyncs } from "./log/log_syncs.ts";
 import { LogTable } from "./log_table.ts";
 import { Maintenance } from "./cleanup/maintenance.ts";
 import { expiringOffsetCount } from "./cleanup/retention.ts";
-import type { Manifest } from "./checkpoint/manifest.ts";
+import type { CheckpointFile } from "./checkpoint/checkpoint_file.ts";
 import { StoredRaft } from "./raft/raft_store.ts";
 import { DeadlineExtension } from "./deadline_extension.ts";
 import { PendingDeletions } from "./cleanup/pending_deletions.ts";
@@ -315,7 +315,7 @@ export class NodeStorage implements Storage {
   }
 
   /** @internal Called once by `openStorage`. */
-  async start(manifest: Manifest | null): Promise<void> {
+  async start(checkpointFile: CheckpointFile | null): Promise<void> {
     const startedAt = this.#io.clock.mono();
     const isSalvage = this.identity.repair === "wal";
     const recovered = await (isSalvage ? salvage : recover)({
@@ -331,7 +331,7 @@ export class NodeStorage implements Storage {
       forget: (log) => this.#forget(log),
       keptBytesMax: this.#settings.recoveryMemoryBytes,
       relieve: () => this.#writeback.room(),
-    }, manifest);
+    }, checkpointFile);
     for (const log of this.#logs.values()) log.repair.endRecovery();
     const { file, at, replayedFrames, replayedBytes, replayedAppends, generations, oldGenerations } = recovered;
     this.cleanEpoch = recovered.cleanEpoch;
@@ -364,12 +364,12 @@ export class NodeStorage implements Storage {
     // Count replayed bytes for the next checkpoint, like new ones. Otherwise a node that is killed repeatedly would replay more at each
     // start.
     if (replayedFrames > 0) {
-      if (manifest !== null) this.#checkpoint.restore(manifest, at);
+      if (checkpointFile !== null) this.#checkpoint.restore(checkpointFile, at);
       this.#checkpoint.committed(replayedBytes, replayedAppends);
     }
     if (isSalvage) { for (const log of this.#logs.values()) this.#checkpoint.changed(log); }
-    else if (replayedFrames === 0 && manifest !== null) await this.#checkpoint.writeStart({ ...at });
-    else if (manifest === null || this.#checkpoint.delaysStart) await this.#checkpoint.run();
+    else if (replayedFrames === 0 && checkpointFile !== null) await this.#checkpoint.writeStart({ ...at });
+    else if (checkpointFile === null || this.#checkpoint.delaysStart) await this.#checkpoint.run();
     for (const generation of oldGenerations) await this.#walFiles.free(generation);
     const replayed = { frames: replayedFrames, bytes: replayedBytes, ms: Math.round(this.#io.clock.mono() - startedAt) };
     if (replayedFrames > 0) this.#settings.log("info", "Replayed the WAL since the last checkpoint", replayed);

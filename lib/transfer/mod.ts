@@ -2,7 +2,7 @@
 export { lastCopiesOf } from "./backup/catalog.ts";
 export { createBackup } from "./backup/create.ts";
 export { BackupDirectory, type BackupTask, DamagedFile } from "./backup/directory.ts";
-export { type BackupResult, type BackupSummary, KEEP_DEFAULT, type Manifest, summaryOf } from "./backup/manifest.ts";
+export { type BackupManifest, type BackupResult, type BackupSummary, KEEP_DEFAULT, summaryOf } from "./backup/manifest.ts";
 export { restoreBackup, type RestoreOptions, verifyBackup } from "./backup/restore.ts";
 export { exportPartition } from "./copy/export.ts";
 export { importPartition, NOTHING_IMPORTED } from "./copy/import.ts";

@@ -71,9 +71,9 @@ export class FetchBudget {
 
   /** Reserves up to `wanted` bytes without waiting. Returns the number of bytes reserved, or 0 if no memory is available. */
   tryTake(wanted: number, client: FetchClient, batchBytes = 0): number {
-    // Queued fetches come first, unless they only wait because their own client has used its share.
+    // Queued fetches come first, unless they only wait because their own client has used its part.
     const othersWait = this.#queue.some((queued) => !this.#usesItsShare(queued.client));
-    return this.#grant(othersWait ? this.#partOfReserve(wanted, client) : this.#share(wanted, client), client, batchBytes);
+    return this.#grant(othersWait ? this.#partOfReserve(wanted, client) : this.#fairPart(wanted, client), client, batchBytes);
   }
 
   /**
@@ -129,7 +129,7 @@ export class FetchBudget {
     };
   }
 
-  #share(wanted: number, client: FetchClient): number {
+  #fairPart(wanted: number, client: FetchClient): number {
     if (this.#usesItsShare(client)) return 0;
     if (this.#free < Math.min(wanted, GRANT_BYTES_MIN, this.#limit)) return this.#partOfReserve(wanted, client);
     return Math.min(wanted, Math.max(this.#free / 2, Math.min(GRANT_BYTES_MIN, this.#free)));
@@ -160,7 +160,7 @@ export class FetchBudget {
     else this.#used.set(client, used);
     for (let at = 0; at < this.#queue.length;) {
       const { wanted, client, batchBytes, grant } = this.#queue[at]!;
-      const granted = this.#grant(this.#share(wanted, client), client, batchBytes);
+      const granted = this.#grant(this.#fairPart(wanted, client), client, batchBytes);
       if (granted > 0) {
         this.#queue.splice(at, 1);
         grant(granted);

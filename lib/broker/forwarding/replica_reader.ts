@@ -144,7 +144,7 @@ export class ReplicaReader {
   async #readRecords({ candidates, reader, bytesMax }: ReadPlan, deadline: Deadline): Promise<FetchResult | null> {
     const { fetchBudget } = this.#services;
     const wanted = candidates.reduce((sum, candidate) => sum + wantedBytes(candidate, reader), 0);
-    // This reader has its own share of the memory. With the connection's share, a fetch could wait for memory that it holds itself.
+    // This reader has its own part of the memory. With the connection's part, a fetch could wait for memory that it holds itself.
     const granted = fetchBudget.tryTake(Math.max(1, Math.min(wanted, bytesMax)), this);
     if (granted === 0) return null;
     const epochs = candidates.map(({ partition }) => partition.leaderEpoch);

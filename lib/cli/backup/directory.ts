@@ -1,6 +1,6 @@
 /** `barnabas backup list` and `barnabas backup delete`. They need no cluster. */
 import { IoFailed } from "../../io/mod.ts";
-import { BackupDirectory, DamagedFile, lastCopiesOf, type Manifest, summaryOf, TransferFailed } from "../../transfer/mod.ts";
+import { BackupDirectory, type BackupManifest, DamagedFile, lastCopiesOf, summaryOf, TransferFailed } from "../../transfer/mod.ts";
 import { confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { CheckFailed } from "../framework/exit.ts";
@@ -45,7 +45,7 @@ export async function listBackups(context: Context, path: string): Promise<void>
 }
 
 async function rowsOf(files: BackupDirectory, problems: string[]) {
-  const all: Manifest[] = [];
+  const all: BackupManifest[] = [];
   for (const number of await files.numbers()) {
     try {
       all.push(await files.manifest(number));
@@ -81,7 +81,7 @@ export async function deleteBackup(context: Context, path: string, number: numbe
   }
 }
 
-function lossOf(manifest: Manifest, all: readonly Manifest[]): string {
+function lossOf(manifest: BackupManifest, all: readonly BackupManifest[]): string {
   const lost = lastCopiesOf(manifest, all.filter(({ number }) => number !== manifest.number));
   return lost.length > 0 ? `the only copy of ${lost.join(", ")}` : "the records that only this backup has";
 }

@@ -18,22 +18,22 @@ import { SerialQueue } from "./serial_queue.ts";
 
 /** Access to the partition of `_schemas`. All functions throw `RegistryError` or `DeadlineExceeded`. */
 export interface SchemaTopic {
-  /** Returns the position after all records that were acknowledged before this call, or null if the topic does not exist. */
-  end(deadline: Deadline): Promise<Position | null>;
+  /** Returns the end of the log after all records that were acknowledged before this call, or null if the topic does not exist. */
+  end(deadline: Deadline): Promise<LogEnd | null>;
   startOffset(deadline: Deadline): Promise<number>;
   /** Returns at least one batch: compaction keeps the last one of a log, if only as an empty one. `bytes` is null for a transaction marker. */
   read(from: number, deadline: Deadline): Promise<readonly { readonly nextOffset: number; readonly bytes: Uint8Array | null }[]>;
-  /** Appends a batch if this node is the leader and its log ends at `position`. Waits until the batch is committed. */
-  append(position: Position, batch: Uint8Array, deadline: Deadline): Promise<void>;
+  /** Appends a batch if this node is the leader and its log ends at `logEnd`. Waits until the batch is committed. */
+  append(logEnd: LogEnd, batch: Uint8Array, deadline: Deadline): Promise<void>;
 }
 
-export interface Position {
+export interface LogEnd {
   /** Topic id and leader epoch. Offsets of another generation may mean other records, for example after an unclean election. */
   readonly generation: string;
   readonly offset: number;
 }
 
-interface Copy extends Position {
+interface Copy extends LogEnd {
   readonly registry: Registry;
   offset: number;
   /** Number of records that were read. */

@@ -4,7 +4,7 @@ import { type Deadline, stopIfBroken, unpooled } from "../../io/mod.ts";
 import { kafkaError, type KafkaErrorName, type NodeId, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import type { Result } from "../../state/mod.ts";
 import { RegistryError } from "../state/mod.ts";
-import type { Position, SchemaTopic } from "./schema_log.ts";
+import type { LogEnd, SchemaTopic } from "./schema_log.ts";
 
 const PARTITION = { topic: SCHEMAS_TOPIC, partition: 0 };
 const READ_BYTES = 256 * 1024;
@@ -19,7 +19,7 @@ export const schemaTopic = (services: () => Services): SchemaTopic => ({
     if (batches.length === 0) throw unavailable(`The leader of "${SCHEMAS_TOPIC}" has not returned offset ${from}: retry in a moment`);
     return batches;
   },
-  append: (position, batch, deadline) => append(services(), position, batch, deadline),
+  append: (logEnd, batch, deadline) => append(services(), logEnd, batch, deadline),
 });
 
 /** Returns the node that may change the registry. Creates the topic first, if necessary. @throws {RegistryError} */
@@ -39,7 +39,7 @@ export async function schemaWriter(services: Services, deadline: Deadline): Prom
   return valueOf(leaderOf(services, PARTITION));
 }
 
-async function end(services: Services, deadline: Deadline): Promise<Position | null> {
+async function end(services: Services, deadline: Deadline): Promise<LogEnd | null> {
   const { controller } = services;
   if (!controller.image.topics.has(SCHEMAS_TOPIC) && !await hasCaughtUp(services, deadline)) {
     throw unavailable("This node has no contact with a controller: ask another node, and check that a majority of the nodes runs");
@@ -69,7 +69,7 @@ async function offsetAt(services: Services, timestamp: number, deadline: Deadlin
   return valueOf((await leaderOffsets(services, [PARTITION], timestamp, { caller: NODE_CALLER, deadline }))[0]!);
 }
 
-async function append(services: Services, { generation, offset }: Position, batch: Uint8Array, deadline: Deadline): Promise<void> {
+async function append(services: Services, { generation, offset }: LogEnd, batch: Uint8Array, deadline: Deadline): Promise<void> {
   const partition = valueOf(ledPartition(services, SCHEMAS_TOPIC, 0));
   if (generationOf(partition.topicId, partition.leaderEpoch) !== generation || partition.logEndOffset !== offset) {
     throw unavailable(`An earlier write to "${SCHEMAS_TOPIC}" is still in progress: retry in a moment`);

@@ -10,7 +10,7 @@
 import { Closed, type Deadline, type Io, IoFailed, nextTurn, type Timer } from "../../io/mod.ts";
 import type { Uuid } from "../../protocol/ids.ts";
 import type { StoredLog } from "../log/partition_log.ts";
-import { type Manifest, writeManifest } from "./manifest.ts";
+import { type CheckpointFile, writeCheckpointFile } from "./checkpoint_file.ts";
 import type { StoredRaft } from "../raft/raft_store.ts";
 import type { StorageSettings } from "../settings.ts";
 import type { WalPosition } from "../wal/frame.ts";
@@ -23,7 +23,7 @@ export interface CheckpointDependencies {
     StorageSettings,
     "checkpointWalBytes" | "checkpointMs" | "recoveryWalBytesMax" | "replayAppendBytes" | "closingLogsMax"
   >;
-  identity(): Manifest["identity"];
+  identity(): CheckpointFile["identity"];
   logs(): Iterable<StoredLog>;
   find(topicId: Uuid, partition: number): StoredLog | null;
   walPosition(): WalPosition;
@@ -73,7 +73,8 @@ export class Checkpoint {
   #saving = NOTHING;
   #timer: Timer | null = null;
   #running: Promise<boolean> | null = null;
-  #recovered: { readonly manifest: Manifest; readonly end: WalPosition; readonly logs: readonly (StoredLog | null)[] } | null = null;
+  #recovered: { readonly checkpointFile: CheckpointFile; readonly end: WalPosition; readonly logs: readonly (StoredLog | null)[] } | null =
+    null;
   /** Cached result of `confirm`, which runs only once. Never rejects. */
   #confirmed: Promise<void> | null = null;
   #isBegun = false;
@@ -198,10 +199,10 @@ export class Checkpoint {
   }
 
   /** Remembers the checkpoint that recovery loaded and the position at which WAL replay ended. `confirm` later writes both to disk. */
-  restore(manifest: Manifest, end: WalPosition): void {
+  restore(checkpointFile: CheckpointFile, end: WalPosition): void {
     // Look up the logs now: a log that is deleted and created again before `confirm` must not get the old state.
-    const logs = manifest.logs.map(({ topicId, partition }) => this.#dependencies.find(topicId, partition));
-    this.#recovered = { manifest, end, logs };
+    const logs = checkpointFile.logs.map(({ topicId, partition }) => this.#dependencies.find(topicId, partition));
+    this.#recovered = { checkpointFile, end, logs };
   }
 
   /** Starts to write checkpoints in the background. */
@@ -218,15 +219,15 @@ export class Checkpoint {
 
   async #confirm(): Promise<void> {
     if (this.#recovered === null) return;
-    const { manifest, end, logs } = this.#recovered;
+    const { checkpointFile, end, logs } = this.#recovered;
     this.#recovered = null;
-    const serializedLogs = manifest.logs.map((serialized, index) => {
+    const serializedLogs = checkpointFile.logs.map((serialized, index) => {
       const text = JSON.stringify(serialized);
       const log = logs[index]!;
       if (log !== null && !log.isClosed) this.#serializedLogs.set(log, text);
       return text;
     });
-    await this.#save(manifest.wal, false, serializedLogs, end.sequence);
+    await this.#save(checkpointFile.wal, false, serializedLogs, end.sequence);
   }
 
   /**
@@ -323,7 +324,7 @@ export class Checkpoint {
   #save(wal: WalPosition, clean: boolean, logs: Iterable<string>, sequence = this.#dependencies.walPosition().sequence): Promise<void> {
     const { io, directory, raft, brokerEpoch, identity } = this.#dependencies;
     const head = { wal, clean, brokerEpoch: clean ? brokerEpoch() : undefined, sequence, raftIndex: raft.savedIndex, identity: identity() };
-    return writeManifest(io, directory, { ...head, logs }, this.#deadline("checkpoint.write"));
+    return writeCheckpointFile(io, directory, { ...head, logs }, this.#deadline("checkpoint.write"));
   }
 
   #deadline(op: string): Deadline {

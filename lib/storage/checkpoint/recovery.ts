@@ -9,7 +9,7 @@ import { readAll } from "../directory/file_cache.ts";
 import type { StoredLog } from "../log/partition_log.ts";
 import type { SerializedLog } from "../log/serialized_log.ts";
 import { type LogFiles, logFilesIn } from "../log/segments/segment_store.ts";
-import type { Manifest } from "./manifest.ts";
+import type { CheckpointFile } from "./checkpoint_file.ts";
 import type { StoredRaft } from "../raft/raft_store.ts";
 import { forEachEntry, type LogChange, type LogStateEntry, type LogWalEntry } from "../wal/entry.ts";
 import { FRAME_HEADER_BYTES, type FrameHeader, readFrameHeader, type WalPosition } from "../wal/frame.ts";
@@ -55,17 +55,17 @@ export interface Recovered {
 }
 
 /**
- * Recovers the logs and Raft's state. @param manifest the checkpoint. Null for a new directory, or if the checkpoint is missing or damaged:
+ * Recovers the logs and Raft's state. @param checkpointFile null for a new directory, or if the checkpoint is missing or damaged:
  * then all segments are read.
  */
-export async function recover(dependencies: RecoveryDependencies, manifest: Manifest | null): Promise<Recovered> {
+export async function recover(dependencies: RecoveryDependencies, checkpointFile: CheckpointFile | null): Promise<Recovered> {
   const { io, nodeId, files, raft, keptBytesMax } = dependencies;
   const generations = await files.list();
-  const isClean = isCleanStop(manifest, generations);
-  if (!dependencies.discardsRaft) await raft.load(deadlineOf(dependencies, "raft.load"), manifest?.raftIndex ?? 0, isClean);
-  const from = manifest?.wal ?? await startOf(dependencies, generations[0] ?? 0);
+  const isClean = isCleanStop(checkpointFile, generations);
+  if (!dependencies.discardsRaft) await raft.load(deadlineOf(dependencies, "raft.load"), checkpointFile?.raftIndex ?? 0, isClean);
+  const from = checkpointFile?.wal ?? await startOf(dependencies, generations[0] ?? 0);
   const source = { io, nodeId, generations, path: (generation: number) => files.path(generation), keptBytesMax };
-  const replay = new Replay(dependencies, manifest !== null);
+  const replay = new Replay(dependencies, checkpointFile !== null);
   const kept: ScannedFrame[] = [];
   /** Position of the first frame that did not fit into memory. Frames from there on are read again for the replay. */
   let rest: WalPosition | null = null;
@@ -76,12 +76,12 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
   let replayedFrames = 0;
   let replayedBytes = 0;
   const states = new LogStates();
-  if (!isClean && (generations.length > 0 || manifest !== null)) {
+  if (!isClean && (generations.length > 0 || checkpointFile !== null)) {
     // Check all frames before changing any file, because replaying truncates segments to their size in the checkpoint. If a frame is
     // damaged, the truncated part may be the only copy of its records. Raft entries change no file, so they are replayed during the check.
     end = await scanWal(source, from, (frame) => {
       replay.raft(frame, states);
-      if (manifest === null) states.findSwaps(frame);
+      if (checkpointFile === null) states.findSwaps(frame);
       if (frame.staysValid && rest === null) kept.push(frame);
       else rest ??= frame.header;
       last = frame.header;
@@ -89,18 +89,18 @@ export async function recover(dependencies: RecoveryDependencies, manifest: Mani
       replayedFrames++;
       replayedBytes += frameBytes(frame.header);
     });
-    if (end.sequence < (manifest?.sequence ?? 0)) throw endsTooEarly(files.path(end.generation), end, manifest!.sequence!);
+    if (end.sequence < (checkpointFile?.sequence ?? 0)) throw endsTooEarly(files.path(end.generation), end, checkpointFile!.sequence!);
   }
   raft.checkCommitted();
   if (last !== null) await makeDurable(dependencies, last);
-  const savedLogs = states.restore(dependencies, manifest, isClean);
-  if (manifest === null) await rebuildLogs(dependencies, states);
+  const savedLogs = states.restore(dependencies, checkpointFile, isClean);
+  if (checkpointFile === null) await rebuildLogs(dependencies, states);
   for (const saved of savedLogs) if (saved.pending !== undefined) await replay.pending(saved, saved.pending);
   if (last === null) {
     const generation = (generations.at(-1) ?? from.generation) + 1;
     const at = { ...end, generation, position: 0 };
     return {
-      cleanEpoch: isClean ? manifest?.brokerEpoch : undefined,
+      cleanEpoch: isClean ? checkpointFile?.brokerEpoch : undefined,
       file: await files.take(generation),
       at,
       replayedFrames,
@@ -153,8 +153,8 @@ async function makeDurable(dependencies: RecoveryDependencies, header: FrameHead
  * Returns whether the node stopped cleanly, in which case the WAL need not be read.
  * Returns false if a WAL file is newer than the checkpoint, because the checkpoint may then be an old copy from a backup.
  */
-const isCleanStop = (manifest: Manifest | null, generations: readonly number[]): boolean =>
-  manifest?.clean === true && generations.every((generation) => generation <= manifest.wal.generation);
+const isCleanStop = (checkpointFile: CheckpointFile | null, generations: readonly number[]): boolean =>
+  checkpointFile?.clean === true && generations.every((generation) => generation <= checkpointFile.wal.generation);
 
 /** Returns the position at which to start the replay when there is no checkpoint: the first frame of the oldest WAL file. */
 async function startOf({ io, files }: RecoveryDependencies, generation: number): Promise<WalPosition> {
@@ -216,8 +216,8 @@ export class LogStates {
   }
 
   /** Creates the logs in memory and returns their states. A state found in the WAL takes precedence over the one in the checkpoint. */
-  restore({ open }: RecoveryDependencies, manifest: Manifest | null, isClean: boolean): readonly SerializedLog[] {
-    const savedLogs = new Map((manifest?.logs ?? []).map((saved) => [`${saved.topicId}/${saved.partition}`, saved]));
+  restore({ open }: RecoveryDependencies, checkpointFile: CheckpointFile | null, isClean: boolean): readonly SerializedLog[] {
+    const savedLogs = new Map((checkpointFile?.logs ?? []).map((saved) => [`${saved.topicId}/${saved.partition}`, saved]));
     for (const [key, { state }] of this.#latest) savedLogs.set(key, JSON.parse(new TextDecoder().decode(state)) as SerializedLog);
     for (const [key, saved] of savedLogs) {
       const hasFiles = saved.segments.some(([, size]) => size > 0);

@@ -9,7 +9,7 @@ import type { StoredLog } from "../log/partition_log.ts";
 import type { SerializedLog } from "../log/serialized_log.ts";
 import { forEachEntry, type LogWalEntry } from "../wal/entry.ts";
 import { salvageWal } from "../wal/scan.ts";
-import type { Manifest } from "./manifest.ts";
+import type { CheckpointFile } from "./checkpoint_file.ts";
 import { type AppendEntry, logDirectories, LogStates, rebuildLog, type Recovered, type RecoveryDependencies, Replay } from "./recovery.ts";
 
 /** The end of a log and the leader epoch of its last batch. */
@@ -21,13 +21,13 @@ interface LogEnd {
 const keyOf = ({ topicId, partition }: TopicIdPartition): string => `${topicId}/${partition}`;
 
 /** Changes no file of the WAL, and continues in a new one. Skips Raft's entries, because the node copies them from the others. */
-export async function salvage(dependencies: RecoveryDependencies, manifest: Manifest | null): Promise<Recovered> {
+export async function salvage(dependencies: RecoveryDependencies, checkpointFile: CheckpointFile | null): Promise<Recovered> {
   const { io, nodeId, files, raft, fileMs } = dependencies;
   const generations = await files.list();
   await raft.load(io.deadlines.in("raft.load", fileMs), 0, false);
   raft.checkCommitted();
   const source = { io, nodeId, generations, path: (generation: number) => files.path(generation), keptBytesMax: 0 };
-  const from = manifest?.wal ?? { generation: 0, position: 0, sequence: 0, previousCrc: 0 };
+  const from = checkpointFile?.wal ?? { generation: 0, position: 0, sequence: 0, previousCrc: 0 };
   const states = new LogStates();
   /** For each log, the first batch in the WAL after its saved state. */
   const firstBatches = new Map<string, { readonly baseOffset: number; readonly crc: number }>();
@@ -41,14 +41,14 @@ export async function salvage(dependencies: RecoveryDependencies, manifest: Mani
     states.findSwaps(frame);
   });
   const directories = new Map((await logDirectories(dependencies)).map((directory) => [keyOf(directory), directory]));
-  const savedLogs = new Map(states.restore(dependencies, manifest, true).map((saved) => [keyOf(saved), saved]));
+  const savedLogs = new Map(states.restore(dependencies, checkpointFile, true).map((saved) => [keyOf(saved), saved]));
   const replay = new Replay(dependencies, false);
   const history = new History(dependencies);
   for (const [key, { topicId, partition }] of new Map<string, TopicIdPartition>([...savedLogs, ...directories])) {
     const [saved, directory] = [savedLogs.get(key), directories.get(key)];
     const { bases = [], starts = [] } = directory ?? {};
     const log = dependencies.find(topicId, partition) ?? dependencies.open(topicId, partition, true);
-    const isKnown = saved !== undefined || manifest !== null && bases[0] === 0 && !states.hasSwap(log);
+    const isKnown = saved !== undefined || checkpointFile !== null && bases[0] === 0 && !states.hasSwap(log);
     if (isKnown && (bases.length === 0 ? starts.every((start) => start <= log.logStartOffset) : await log.repair.matchesFiles(bases))) {
       history.begin(log);
       if (saved?.pending !== undefined) await replay.pending(saved, saved.pending);
@@ -75,7 +75,7 @@ export async function salvage(dependencies: RecoveryDependencies, manifest: Mani
   });
   io.coveragePoint("storage.recovery.salvaged");
   const generation = Math.max(from.generation, ...generations) + 1;
-  const at = { generation, position: 0, sequence: Math.max(1, nextSequence, manifest?.sequence ?? 0), previousCrc: 0 };
+  const at = { generation, position: 0, sequence: Math.max(1, nextSequence, checkpointFile?.sequence ?? 0), previousCrc: 0 };
   const replayed = { replayedFrames: 0, replayedBytes: 0, replayedAppends: 0 };
   return { file: await files.take(generation), at, ...replayed, generations: [generation], oldGenerations: [] };
 }

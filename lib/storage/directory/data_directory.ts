@@ -4,7 +4,7 @@ import { type Deadline, type Io, IoFailed } from "../../io/mod.ts";
 import { type Uuid, uuidFromBytes, uuidToBytes } from "../../protocol/mod.ts";
 import { jsonOf, readWholeFile, replaceFile } from "./durable_file.ts";
 import { DataDirectoryRefused, RESTORE_ADVICE, UPGRADE_ADVICE } from "../errors.ts";
-import { readManifest } from "../checkpoint/manifest.ts";
+import { readCheckpointFile } from "../checkpoint/checkpoint_file.ts";
 import { type DirectoryRepair, isInCluster, type StorageSettings } from "../settings.ts";
 
 /** Version of the directory's format. Increased with each change that older versions of Barnabas would misread. */
@@ -250,8 +250,8 @@ async function readMeta(
     ? await readWholeFile(io, `${directory}/${UNFINISHED_FILE}`, deadline)
     : null;
   if (mark instanceof Uint8Array && isMeta(jsonOf(mark))) return { meta: null, state: "unfinished" };
-  const manifest = await readManifest(io, directory, deadline);
-  const copy = manifest === "damaged" ? null : manifest?.identity;
+  const checkpointFile = await readCheckpointFile(io, directory, deadline);
+  const copy = checkpointFile === "damaged" ? null : checkpointFile?.identity;
   if (isMeta(copy)) return { meta: copy, state: "restored" };
   if (bytes !== null) throw refused(directory, `"${META_FILE}" is damaged`, RESTORE_ADVICE);
   throw refused(

@@ -3,7 +3,7 @@ import { invariant } from "../../base/mod.ts";
 import type { GroupCopy } from "../copy/groups.ts";
 import { withNames } from "../copy/session.ts";
 import { TransferFailed } from "../copy/types.ts";
-import { type Manifest, NO_CLUSTER_PARTS, type TopicBackup } from "./manifest.ts";
+import { type BackupManifest, NO_CLUSTER_PARTS, type TopicBackup } from "./manifest.ts";
 
 const ACCESS_PARTS = { credentials: "the users", acls: "the ACLs", quotas: "the quotas" } as const;
 type AccessPart = keyof typeof ACCESS_PARTS;
@@ -12,13 +12,13 @@ const PARTS = Object.keys(ACCESS_PARTS) as readonly AccessPart[];
 const keyOf = ({ name, topicId, history }: TopicBackup): string => `${name} ${topicId} ${history}`;
 const hasRecords = ({ partitions }: TopicBackup): boolean => partitions.some(({ files }) => files.some((file) => file.recordCount > 0));
 /** A copy without records does not count: the topic may have been emptied by mistake. */
-const keysOf = ({ topics }: Manifest): readonly string[] => topics.filter(hasRecords).map(keyOf);
+const keysOf = ({ topics }: BackupManifest): readonly string[] => topics.filter(hasRecords).map(keyOf);
 const namesOf = (topics: readonly TopicBackup[]): readonly string[] => topics.map(({ name }) => name);
 
 /** Returns the topics with records, and the users, ACLs and quotas of a backup, if none of the `others` has them. */
-function onlyIn(manifest: Manifest, others: readonly Manifest[]) {
+function onlyIn(manifest: BackupManifest, others: readonly BackupManifest[]) {
   const elsewhere = new Set(others.flatMap(keysOf));
-  const has = ({ cluster }: Manifest, part: AccessPart) => cluster[part].length > 0;
+  const has = ({ cluster }: BackupManifest, part: AccessPart) => cluster[part].length > 0;
   return {
     topics: manifest.topics.filter((topic) => hasRecords(topic) && !elsewhere.has(keyOf(topic))),
     parts: PARTS.filter((part) => has(manifest, part) && !others.some((other) => has(other, part))),
@@ -26,7 +26,7 @@ function onlyIn(manifest: Manifest, others: readonly Manifest[]) {
 }
 
 /** Names what would be lost with a backup, because none of the `others` has it. */
-export function lastCopiesOf(manifest: Manifest, others: readonly Manifest[]): readonly string[] {
+export function lastCopiesOf(manifest: BackupManifest, others: readonly BackupManifest[]): readonly string[] {
   const { topics, parts } = onlyIn(manifest, others);
   return [...namesOf(topics), ...parts.map((part) => ACCESS_PARTS[part])];
 }
@@ -35,9 +35,9 @@ export function lastCopiesOf(manifest: Manifest, others: readonly Manifest[]): r
  * Returns the backups that remain after pruning. These stay whole: the latest `keep`, and the latest one of the whole cluster. The others
  * are reduced to the last copies that they have.
  */
-export function pruned(manifests: readonly Manifest[], keep: number): readonly Manifest[] {
+export function pruned(manifests: readonly BackupManifest[], keep: number): readonly BackupManifest[] {
   const current = currentOf(manifests);
-  const kept: Manifest[] = [];
+  const kept: BackupManifest[] = [];
   for (const [at, manifest] of manifests.entries()) {
     const isCurrent = at < current.length;
     const staysWhole = at < keep || isCurrent && manifest.scope === "cluster";
@@ -48,13 +48,13 @@ export function pruned(manifests: readonly Manifest[], keep: number): readonly M
 }
 
 /** Returns the backups that make up the latest state: the latest one of the whole cluster, and all later ones. */
-function currentOf(manifests: readonly Manifest[]): readonly Manifest[] {
+function currentOf(manifests: readonly BackupManifest[]): readonly BackupManifest[] {
   const wholeAt = manifests.findIndex(({ scope }) => scope === "cluster");
   return wholeAt < 0 ? manifests : manifests.slice(0, wholeAt + 1);
 }
 
 /** @param isCurrent whether the backup belongs to the latest state. It then also keeps the latest copy of a topic without records. */
-function remainderOf(manifest: Manifest, later: readonly Manifest[], isCurrent: boolean): Manifest | null {
+function remainderOf(manifest: BackupManifest, later: readonly BackupManifest[], isCurrent: boolean): BackupManifest | null {
   const { topics: lastCopies, parts } = onlyIn(manifest, later);
   const replaced = new Set(later.flatMap(({ topics }) => namesOf(topics)));
   const topics = manifest.topics.filter((topic) => lastCopies.includes(topic) || isCurrent && !replaced.has(topic.name));
@@ -66,14 +66,14 @@ function remainderOf(manifest: Manifest, later: readonly Manifest[], isCurrent: 
 }
 
 /** Checks the result of `pruned`. */
-export function checkPruning(before: readonly Manifest[], after: readonly Manifest[]): void {
+export function checkPruning(before: readonly BackupManifest[], after: readonly BackupManifest[]): void {
   invariant(after[0] === before[0], "pruning keeps the latest backup");
   const left = new Set(after.flatMap(keysOf));
   invariant(before.flatMap(keysOf).every((key) => left.has(key)), "pruning keeps the last copy of each topic");
 }
 
 /** Returns the latest copy of each topic, by its name and id. */
-export function latestCopies(manifests: readonly Manifest[]): ReadonlyMap<string, TopicBackup> {
+export function latestCopies(manifests: readonly BackupManifest[]): ReadonlyMap<string, TopicBackup> {
   return new Map(manifests.toReversed().flatMap(({ topics }) => topics.map((topic) => [`${topic.name} ${topic.topicId}`, topic])));
 }
 
@@ -81,7 +81,7 @@ export function latestCopies(manifests: readonly Manifest[]): ReadonlyMap<string
  * Returns what a restore uses by default: the latest backup of the whole cluster, with the topics of the later backups. Its notes name the
  * topics that only earlier backups have.
  */
-export function latestState(manifests: readonly Manifest[]): Manifest {
+export function latestState(manifests: readonly BackupManifest[]): BackupManifest {
   const used = currentOf(manifests);
   const state = used.reduceRight(updated);
   const numbers = used.map(({ number }) => String(number)).reverse();
@@ -94,7 +94,7 @@ export function latestState(manifests: readonly Manifest[]): Manifest {
 }
 
 /** Replaces the topics of `earlier`, and their group offsets, by those of a backup of single topics. */
-function updated(earlier: Manifest, later: Manifest): Manifest {
+function updated(earlier: BackupManifest, later: BackupManifest): BackupManifest {
   const replaced = new Set(namesOf(later.topics));
   const groups = new Map<string, GroupCopy>(earlier.groups.map((group) => [
     group.groupId,
@@ -120,8 +120,8 @@ function updated(earlier: Manifest, later: Manifest): Manifest {
  * @param all the backups of the directory, for the error message.
  * @throws {TransferFailed} if the backup lacks a topic.
  */
-export function selected(manifest: Manifest, names: readonly string[], all: readonly Manifest[]): Manifest {
-  const has = ({ topics }: Manifest, name: string) => topics.some((topic) => topic.name === name);
+export function selected(manifest: BackupManifest, names: readonly string[], all: readonly BackupManifest[]): BackupManifest {
+  const has = ({ topics }: BackupManifest, name: string) => topics.some((topic) => topic.name === name);
   const lacking = names.filter((name) => !has(manifest, name));
   if (lacking.length === 0) return withTopics(manifest, names);
   const other = all.find((one) => has(one, lacking[0]!));
@@ -129,7 +129,7 @@ export function selected(manifest: Manifest, names: readonly string[], all: read
   throw new TransferFailed(withNames(`Backup ${manifest.number} lacks these topics`, lacking) + advice);
 }
 
-function withTopics(manifest: Manifest, names: readonly string[]): Manifest {
+function withTopics(manifest: BackupManifest, names: readonly string[]): BackupManifest {
   const wanted = new Set(names);
   // Without its settings, a share group would deliver delayed records at once, and drop rejected ones.
   const groups = manifest.groups.map((group) => (

@@ -12,7 +12,7 @@ import { nameOf, sumOf, TransferFailed, valueOf } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
 import { lastCopiesOf, latestCopies } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";
-import { type BackupResult, type ClusterBackup, type Manifest, NO_CLUSTER_PARTS, summaryOf, type TopicBackup } from "./manifest.ts";
+import { type BackupManifest, type BackupResult, type ClusterBackup, NO_CLUSTER_PARTS, summaryOf, type TopicBackup } from "./manifest.ts";
 import { type CopiedPartition, copyPartition, type Range, rangesOf, type Run } from "./partition.ts";
 
 const TRANSACTION_WAIT_MS = 900_000;
@@ -68,7 +68,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
     const [number, createdAtMs] = [await directory.begin(), io.clock.wall()];
     const content = await copyCluster({ ...session, directory, number, isFull: options.isFull }, options, earlier);
     const scope = options.topics.length === 0 ? "cluster" : "topics";
-    const manifest: Manifest = { number, clusterId, createdAtMs, scope, ...content, notes: session.notes.sentences };
+    const manifest: BackupManifest = { number, clusterId, createdAtMs, scope, ...content, notes: session.notes.sentences };
     session.work.begin("finishing");
     await directory.commit(manifest);
     const remaining = await directory.prune(options.keep);
@@ -89,7 +89,7 @@ export async function createBackup(task: BackupTask, cluster: Cluster, options: 
   }
 }
 
-async function copyCluster(run: Run, options: BackupOptions, earlier: readonly Manifest[]) {
+async function copyCluster(run: Run, options: BackupOptions, earlier: readonly BackupManifest[]) {
   const { topics: names, transactionWaitMs = TRANSACTION_WAIT_MS } = options;
   const { admin, work, notes } = run;
   work.begin("preparing");

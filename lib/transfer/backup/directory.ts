@@ -10,7 +10,7 @@ import { BucketFiles } from "./bucket_files.ts";
 import { checkPruning, pruned } from "./catalog.ts";
 import { DiskFiles } from "./disk_files.ts";
 import type { BackupFiles, Lock } from "./files.ts";
-import { filesOf, type Manifest, type PartitionBackup, type RecordFile } from "./manifest.ts";
+import { type BackupManifest, filesOf, type PartitionBackup, type RecordFile } from "./manifest.ts";
 
 /** The format of a manifest with share groups. Others have format 2. */
 const FORMAT = 3;
@@ -36,7 +36,7 @@ export interface BackupTask extends Task {
 
 /** The backups of a directory, the latest first. */
 export interface Catalog {
-  readonly manifests: readonly Manifest[];
+  readonly manifests: readonly BackupManifest[];
   /** Numbers of the backups whose manifests are damaged. */
   readonly damaged: readonly number[];
 }
@@ -91,7 +91,7 @@ export class BackupDirectory {
 
   /** Reads all manifests. @throws {TransferFailed} if one has an unsupported format. */
   async catalog(): Promise<Catalog> {
-    const [manifests, damaged]: [Manifest[], number[]] = [[], []];
+    const [manifests, damaged]: [BackupManifest[], number[]] = [[], []];
     for (const number of await this.numbers()) {
       const manifest = await this.#manifest(number);
       if (manifest === null) damaged.push(number);
@@ -112,7 +112,7 @@ export class BackupDirectory {
   }
 
   /** Reads a manifest. @param wanted null for the latest. @throws {TransferFailed} if it is missing or damaged. */
-  async manifest(wanted: number | null): Promise<Manifest> {
+  async manifest(wanted: number | null): Promise<BackupManifest> {
     const numbers = await this.numbers();
     const number = wanted ?? numbers[0];
     if (number === undefined && (await this.#list("")).includes("manifests")) {
@@ -128,7 +128,7 @@ export class BackupDirectory {
   }
 
   /** Returns null if the manifest is damaged. */
-  async #manifest(number: number): Promise<Manifest | null> {
+  async #manifest(number: number): Promise<BackupManifest | null> {
     const path = `${this.path}/backup-${number}.json`;
     const bytes = await this.#files.read(`backup-${number}.json`).catch((error: unknown) => {
       if (isBadSector(error)) return new Uint8Array();
@@ -150,14 +150,14 @@ export class BackupDirectory {
   }
 
   /** Completes a backup, or replaces its manifest. Needs the lock. */
-  commit(backup: Manifest): Promise<void> {
+  commit(backup: BackupManifest): Promise<void> {
     const format = backup.groups.some(({ isShare }) => isShare) ? FORMAT : 2;
     const bytes = new TextEncoder().encode(JSON.stringify({ format, crc: crcOf(backup), backup }));
     return this.#files.commit(`backup-${backup.number}.json`, bytes);
   }
 
   /** Reduces or removes old backups, but never the last copy of a topic. Ignores damaged ones. Returns the backups that remain. Needs the lock. */
-  async prune(keep: number): Promise<readonly Manifest[]> {
+  async prune(keep: number): Promise<readonly BackupManifest[]> {
     const before = (await this.catalog()).manifests;
     const after = pruned(before, keep);
     checkPruning(before, after);
@@ -181,7 +181,7 @@ export class BackupDirectory {
    */
   async remove(numbers: readonly number[]): Promise<number> {
     const [{ manifests, damaged }, files] = [await this.catalog(), await this.#recordFiles()];
-    const isRemoved = ({ number }: Manifest) => numbers.includes(number);
+    const isRemoved = ({ number }: BackupManifest) => numbers.includes(number);
     const ofDamaged = files.filter((name) => damaged.some((number) => numbers.includes(number) && parseInt(name) <= number));
     const removable = new Set([...await this.#removable(), ...manifests.filter(isRemoved).flatMap(namesOf), ...ofDamaged]);
     const used = new Set(manifests.filter((manifest) => !isRemoved(manifest)).flatMap(namesOf));
@@ -278,11 +278,11 @@ export class BackupDirectory {
 }
 
 const isBadSector = (error: unknown): boolean => error instanceof IoFailed && error.code === "EIO";
-const crcOf = (backup: Manifest): number => crc32c(new TextEncoder().encode(JSON.stringify(backup)));
+const crcOf = (backup: BackupManifest): number => crc32c(new TextEncoder().encode(JSON.stringify(backup)));
 
 function parsed(
   text: string,
-): { readonly format?: number; readonly crc?: number; readonly backup?: Manifest; readonly removable?: string[] } {
+): { readonly format?: number; readonly crc?: number; readonly backup?: BackupManifest; readonly removable?: string[] } {
   try {
     return JSON.parse(text) ?? {};
   } catch (error) {
@@ -291,4 +291,4 @@ function parsed(
   }
 }
 
-const namesOf = ({ topics }: Manifest): readonly string[] => filesOf(topics).map(({ name }) => name);
+const namesOf = ({ topics }: BackupManifest): readonly string[] => filesOf(topics).map(({ name }) => name);

@@ -46,7 +46,7 @@ export const NO_CLUSTER_PARTS: ClusterBackup = { settings: {}, credentials: [], 
 /** `topics`: the user has chosen them. `remainder`: a pruned backup, which has only what later backups lack. */
 export type Scope = "cluster" | "topics" | "remainder";
 
-export interface Manifest {
+export interface BackupManifest {
   /** Counts the backups of a directory, from 1. */
   readonly number: number;
   readonly clusterId: string | null;
@@ -81,7 +81,7 @@ export interface BackupResult extends BackupSummary {
 export const filesOf = (topics: readonly TopicBackup[]): readonly RecordFile[] =>
   topics.flatMap(({ partitions }) => partitions.flatMap(({ files }) => files));
 
-export function summaryOf({ number, createdAtMs, scope, topics, groups, cluster, notes }: Manifest): BackupSummary {
+export function summaryOf({ number, createdAtMs, scope, topics, groups, cluster, notes }: BackupManifest): BackupSummary {
   const files = filesOf(topics);
   return {
     number,

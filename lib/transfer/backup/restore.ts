@@ -27,7 +27,7 @@ import { nameOf, type Settings, sumOf, TransferFailed, valueOf } from "../copy/t
 import { Work } from "../copy/work.ts";
 import { latestState, selected } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";
-import { type BackupResult, filesOf, type Manifest, summaryOf, type TopicBackup } from "./manifest.ts";
+import { type BackupManifest, type BackupResult, filesOf, summaryOf, type TopicBackup } from "./manifest.ts";
 
 export interface RestoreOptions {
   /** Number of the backup. Null for the latest state of each topic. */
@@ -111,7 +111,7 @@ function messageOf(error: unknown): readonly string[] {
   throw error;
 }
 
-async function chosenBackup(directory: BackupDirectory, number: number | null, topics: readonly string[]): Promise<Manifest> {
+async function chosenBackup(directory: BackupDirectory, number: number | null, topics: readonly string[]): Promise<BackupManifest> {
   const named = await directory.manifest(number);
   // A backup that is chosen by its number does not depend on the other manifests.
   const { manifests, damaged } = number === null ? await directory.catalog() : { manifests: [], damaged: [] };
@@ -212,7 +212,7 @@ async function planMissing(session: Session, topics: readonly TopicBackup[], cho
 }
 
 /** Adds the settings of the cluster and of the groups. Leaves out defaults that would delete records of other topics. */
-async function addOtherSettings(session: Session, { cluster, groups }: Manifest, hasOtherTopics: boolean, validateOnly: boolean) {
+async function addOtherSettings(session: Session, { cluster, groups }: BackupManifest, hasOtherTopics: boolean, validateOnly: boolean) {
   const { admin, work, notes } = session;
   if (Object.keys(cluster.settings).length > 0) {
     const { shared, ofNode } = await clusterEntries(session);

@@ -9,7 +9,7 @@ import { IndexCache } from "../../../lib/storage/log/segments/index_cache.ts";
 import { SegmentSyncs } from "../../../lib/storage/log/log_syncs.ts";
 import { type LogDependencies, StoredLog } from "../../../lib/storage/log/partition_log.ts";
 import type { SerializedLog } from "../../../lib/storage/log/serialized_log.ts";
-import { readManifest } from "../../../lib/storage/checkpoint/manifest.ts";
+import { readCheckpointFile } from "../../../lib/storage/checkpoint/checkpoint_file.ts";
 import { DEFAULT_STORAGE_SETTINGS } from "../../../lib/storage/settings.ts";
 import type { LogSettings } from "../../../lib/storage/types.ts";
 import { append, batch, deadline, DIRECTORY, durable, id, logSettings, memory, readAll, SETTINGS, testIo } from "../storage/setup.ts";
@@ -89,9 +89,9 @@ export class StoppedLog {
     await durable(log);
     const truth = (await readAll(io, log)).slice();
     await storage.close(deadline(io));
-    const manifest = await readManifest(io, DIRECTORY, LATER);
-    if (manifest === null || manifest === "damaged") throw new Error("There is no checkpoint");
-    return new StoppedLog(io, disk, truth, manifest.logs[0]!, settings);
+    const checkpointFile = await readCheckpointFile(io, DIRECTORY, LATER);
+    if (checkpointFile === null || checkpointFile === "damaged") throw new Error("There is no checkpoint");
+    return new StoppedLog(io, disk, truth, checkpointFile.logs[0]!, settings);
   }
 
   get end(): number {

@@ -1,7 +1,7 @@
 /** Tests of the high watermark that a log keeps over restarts. */
 import { expect, test } from "bun:test";
 import { openStorage, type PartitionLog } from "../../../lib/storage/mod.ts";
-import { readManifest, writeManifest } from "../../../lib/storage/checkpoint/manifest.ts";
+import { readCheckpointFile, writeCheckpointFile } from "../../../lib/storage/checkpoint/checkpoint_file.ts";
 import { faultyDisk } from "../../support/storage/faulty_disk.ts";
 import { append, batch, deadline, DIRECTORY, id, logSettings, memory, SETTINGS, synced, testIo } from "../../support/storage/setup.ts";
 
@@ -68,11 +68,11 @@ test("openStorage() reads checkpoints of older versions, which contain no high w
   log.advanceHighWatermark(10);
   await log.advanceLogStart(3, LATER);
   await storage.close(deadline(io));
-  const manifest = await readManifest(io, DIRECTORY, LATER);
-  if (manifest === null || manifest === "damaged") throw new Error("There is no checkpoint");
-  const { wal, clean, sequence, raftIndex } = manifest;
-  const logs = manifest.logs.map(({ highWatermark: _, ...saved }) => JSON.stringify(saved));
-  await writeManifest(io, DIRECTORY, { wal, clean, sequence: sequence!, raftIndex: raftIndex!, logs }, LATER);
+  const checkpointFile = await readCheckpointFile(io, DIRECTORY, LATER);
+  if (checkpointFile === null || checkpointFile === "damaged") throw new Error("There is no checkpoint");
+  const { wal, clean, sequence, raftIndex } = checkpointFile;
+  const logs = checkpointFile.logs.map(({ highWatermark: _, ...saved }) => JSON.stringify(saved));
+  await writeCheckpointFile(io, DIRECTORY, { wal, clean, sequence: sequence!, raftIndex: raftIndex!, logs }, LATER);
   const again = await openStorage(io, SETTINGS, DIRECTORY);
   const found = again.log(id(1).topicId, 0)!;
   expect([found.logStartOffset, found.highWatermark, found.logEndOffset]).toEqual([3, 3, 10]);

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { readBatchHeader } from "../../../lib/protocol/records/mod.ts";
 import type { StoredLog } from "../../../lib/storage/log/partition_log.ts";
 import { ProducerStates } from "../../../lib/storage/log/producers/producers.ts";
-import { type Manifest, readManifest, writeManifest } from "../../../lib/storage/checkpoint/manifest.ts";
+import { type CheckpointFile, readCheckpointFile, writeCheckpointFile } from "../../../lib/storage/checkpoint/checkpoint_file.ts";
 import { type NodeStorage, openStorage } from "../../../lib/storage/mod.ts";
 import { append, batch, deadline, DIRECTORY, durable, id, logSettings, SETTINGS, testIo } from "../../support/storage/setup.ts";
 import { WorkPerTurn } from "./work_per_turn.ts";
@@ -65,7 +65,7 @@ test("a checkpoint serializes only the producers that have changed since the pre
   await storage.close(deadline(testIo()));
 });
 
-test("writeManifest() encodes a large checkpoint over several turns", async () => {
+test("writeCheckpointFile() encodes a large checkpoint over several turns", async () => {
   const io = testIo();
   await (await openStorage(io, SETTINGS, DIRECTORY)).close(deadline(io));
   const work = new WorkPerTurn(io);
@@ -75,9 +75,9 @@ test("writeManifest() encodes a large checkpoint over several turns", async () =
     return encode.call(this, text);
   });
   const logs = Array.from({ length: 20 }, (_, partition) => JSON.stringify({ partition, padding: "x".repeat(500_000) }));
-  const { wal } = await readManifest(io, DIRECTORY, deadline(io)) as Manifest;
-  await writeManifest(io, DIRECTORY, { wal, clean: false, sequence: 0, raftIndex: 0, logs }, deadline(io));
+  const { wal } = await readCheckpointFile(io, DIRECTORY, deadline(io)) as CheckpointFile;
+  await writeCheckpointFile(io, DIRECTORY, { wal, clean: false, sequence: 0, raftIndex: 0, logs }, deadline(io));
   expect(work.max).toBeLessThan(5_000_000);
-  const saved = await readManifest(io, DIRECTORY, deadline(io)) as Manifest;
+  const saved = await readCheckpointFile(io, DIRECTORY, deadline(io)) as CheckpointFile;
   expect(saved.logs.map((log) => JSON.stringify(log))).toEqual(logs);
 });

@@ -141,7 +141,7 @@ export class ConnectionLogin implements SaslSession {
     return { error: "NONE", errorMessage: null, authBytes: result.reply ?? NO_BYTES, sessionLifetimeMs };
   }
 
-  /** Releases the timer, the share of memory and the watch for the user's deletion. */
+  /** Releases the timer, the reserved memory and the watch for the user's deletion. */
   close(): void {
     this.holds(0);
     this.#timer.cancel();

@@ -7,12 +7,12 @@ import type { SerializedLog } from "../log/serialized_log.ts";
 import { jsonOf, readWholeFile, replaceFile } from "../directory/durable_file.ts";
 import type { WalPosition } from "../wal/frame.ts";
 
-export const MANIFEST_FILE = "checkpoint";
+export const CHECKPOINT_FILE = "checkpoint";
 
 /** Length of the text that is encoded in one event-loop turn. A turn exceeds this limit by at most the text of one log. */
 const CHARACTERS_PER_TURN = 2_000_000;
 
-export interface Manifest {
+export interface CheckpointFile {
   readonly wal: WalPosition;
   /** Whether the node stopped cleanly: the WAL has no entries after this checkpoint. */
   readonly clean: boolean;
@@ -34,10 +34,10 @@ export interface Manifest {
 }
 
 /** Replaces the checkpoint file. @param logs the `SerializedLog` of each log as JSON text, which the caller caches for unchanged logs. */
-export async function writeManifest(
+export async function writeCheckpointFile(
   io: Io,
   directory: string,
-  { logs, ...head }: Omit<Manifest, "logs"> & { readonly logs: Iterable<string> },
+  { logs, ...head }: Omit<CheckpointFile, "logs"> & { readonly logs: Iterable<string> },
   deadline: Deadline,
 ): Promise<void> {
   const encoder = new TextEncoder();
@@ -52,16 +52,18 @@ export async function writeManifest(
     text += index === 0 ? log : `,\n${log}`;
   }
   chunks.push(encoder.encode(`${text}\n]}\n`));
-  await replaceFile(io, directory, MANIFEST_FILE, chunks, deadline);
+  await replaceFile(io, directory, CHECKPOINT_FILE, chunks, deadline);
 }
 
 /** Returns null if the file does not exist, or "damaged" if its content is invalid. */
-export async function readManifest(io: Io, directory: string, deadline: Deadline): Promise<Manifest | null | "damaged"> {
-  const bytes = await readWholeFile(io, `${directory}/${MANIFEST_FILE}`, deadline);
+export async function readCheckpointFile(io: Io, directory: string, deadline: Deadline): Promise<CheckpointFile | null | "damaged"> {
+  const bytes = await readWholeFile(io, `${directory}/${CHECKPOINT_FILE}`, deadline);
   // A file of four zero bytes has a valid checksum, because the checksum of no content is 0. Treat it as damaged.
   if (bytes instanceof Uint8Array && bytes.length === 0) return "damaged";
   if (!(bytes instanceof Uint8Array)) return bytes;
-  const manifest = jsonOf(bytes) as Partial<Manifest> | null;
+  const checkpointFile = jsonOf(bytes) as Partial<CheckpointFile> | null;
   // A file with a valid checksum can still have other content, for example if it was replaced by mistake.
-  return manifest !== null && Array.isArray(manifest.logs) && typeof manifest.wal === "object" ? manifest as Manifest : "damaged";
+  return checkpointFile !== null && Array.isArray(checkpointFile.logs) && typeof checkpointFile.wal === "object"
+    ? checkpointFile as CheckpointFile
+    : "damaged";
 }

@@ -2,7 +2,16 @@
 import { type AnyHandler, callUntil, nodeOperation, type Services } from "../broker/mod.ts";
 import type { Deadline, ObjectStore } from "../io/mod.ts";
 import { bytes, type NodeId, string } from "../protocol/mod.ts";
-import { done, type MetadataDelta, refused, type Result, type TopicImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
+import {
+  done,
+  type MetadataDelta,
+  type MetadataImage,
+  refused,
+  type Result,
+  type TopicImage,
+  VERSION_LEVELS,
+  versionLevel,
+} from "../state/mod.ts";
 import { checkAtStart } from "./check.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { endOf } from "./catalog/types.ts";
@@ -121,9 +130,10 @@ export class NodeBucket implements Bucket, Context {
     const { url } = this.store;
     const { isFenced, fenceReason, problem, readProblem = null, counts } = this.#report;
     const bucket = image.bucket?.url === url ? image.bucket : null;
-    const state = bucket?.isRestoring ? "restoring" : bucket?.isReadOnly ? "read-only" : isFenced ? "fenced" : "copying";
+    const state = stateOf(bucket, isFenced);
     const [now, writes] = [io.clock.mono(), state === "copying" || state === "fenced"];
     const isSilent = writes && now - this.#reportedAt > 2 * lagMs + STEP_MS;
+    const silence = isController(this) ? "The bucket or a node responds slowly" : NO_REPORT;
     const unconfirmed = [...image.topics.values()].filter(({ restore }) => restore?.isUnconfirmed && !restore.source);
     return {
       url,
@@ -131,7 +141,7 @@ export class NodeBucket implements Bucket, Context {
       ...state === "fenced" && fenceReason !== undefined && { fenceReason },
       ageMs: writes ? Math.ceil(now - (this.#completeAt ?? this.#startedAt)) : 0,
       lagMs,
-      problem: problem ?? (!isSilent ? null : isController(this) ? "The bucket or a node responds slowly" : NO_REPORT),
+      problem: problem ?? (isSilent ? silence : null),
       readProblem,
       unconfirmedTopicCount: unconfirmed.length,
       lackingTopicCount: 0,
@@ -318,4 +328,10 @@ export class NodeBucket implements Bucket, Context {
   #noteAge(at: number, ageMs: number | null): void {
     if (ageMs !== null) this.#completeAt = Math.max(this.#completeAt ?? -Infinity, at - ageMs);
   }
+}
+
+function stateOf(bucket: MetadataImage["bucket"], isFenced: boolean): BucketHealth["state"] {
+  if (bucket?.isRestoring) return "restoring";
+  if (bucket?.isReadOnly) return "read-only";
+  return isFenced ? "fenced" : "copying";
 }

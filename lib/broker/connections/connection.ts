@@ -271,13 +271,16 @@ export class Connection implements SocketHandler, FrameSink, Origin, WaitingProd
   }
 
   shouldStop(): boolean {
+    if (this.#isClosed || this.#isDraining) return true;
+    const { limits, memory, router, turnLimit } = this.#shared;
+    const { replies } = this;
+    if (replies.unanswered >= limits.requestsInFlightMax) return true;
+    if (replies.unsentBytes > this.#unsentBytesMax) return true;
+    if (memory.exceedsPart(replies.unanswered, replies.inProgressBytes)) return true;
     const { apiKey } = this.#frames;
-    return this.#isClosed || this.#isDraining || this.replies.unanswered >= this.#shared.limits.requestsInFlightMax ||
-      this.replies.unsentBytes > this.#unsentBytesMax ||
-      this.#shared.memory.exceedsPart(this.replies.unanswered, this.replies.inProgressBytes) ||
-      (apiKey !== null &&
-        (!this.#shared.router.mayStart(apiKey, this.frameBytes, this) || this.#isThrottled(apiKey) ||
-          (!this.#mustFinishFrame && this.#shared.turnLimit.mustWait(this))));
+    if (apiKey === null) return false;
+    if (!router.mayStart(apiKey, this.frameBytes, this) || this.#isThrottled(apiKey)) return true;
+    return !this.#mustFinishFrame && turnLimit.mustWait(this);
   }
 
   onRoom(): void {

@@ -184,9 +184,9 @@ export class FrameReader {
     const old = this.#partial;
     const oldBytes = old?.bytes.length ?? 0;
     const isEarly = this.#sink.earlyBytesMax !== undefined;
-    const capacity = needed === this.#length || (!isEarly && this.#budget.hasRoomFor(this.#length - oldBytes))
-      ? this.#length
-      : Math.min(this.#length, Math.max(needed, 2 * oldBytes));
+    const takesAll = needed === this.#length || (!isEarly && this.#budget.hasRoomFor(this.#length - oldBytes));
+    const doubled = Math.max(needed, 2 * oldBytes);
+    const capacity = takesAll ? this.#length : Math.min(this.#length, doubled);
     this.#budget.take(capacity - oldBytes);
     this.#partial = this.#pool.take(capacity);
     if (old === null) return;

@@ -124,11 +124,7 @@ function appendTopic(
   const byId = apiVersion >= 13;
   const image = byId ? services.controller.image.topicById(topic.topicId) : services.controller.image.topics.get(topic.name) ?? null;
   const { acks } = options;
-  const refusal = image === null
-    ? byId ? "UNKNOWN_TOPIC_ID" : "UNKNOWN_TOPIC_OR_PARTITION"
-    : image.internal
-    ? "INVALID_TOPIC_EXCEPTION"
-    : null;
+  const refusal = refusalOfTopic(image, byId);
   const rows = new Array<Row>(topic.partitionData.length);
   for (let at = 0; at < rows.length; at++) {
     const { index, records } = topic.partitionData[at]!;
@@ -284,8 +280,17 @@ function refused(error: KafkaErrorName, message: string): AppendResult {
 
 /** Errors that are detected before the append. As in Kafka, a response with one of them has no log start offset. */
 const CHECKED_BEFORE_LOG: ReadonlySet<KafkaErrorName> = new Set(["CORRUPT_MESSAGE", "MESSAGE_TOO_LARGE", "UNSUPPORTED_COMPRESSION_TYPE"]);
-const logStartIn = (error: KafkaErrorName, partition: Partition | null, records: Uint8Array | null): number =>
-  partition === null || records === null || CHECKED_BEFORE_LOG.has(error) || !isOneBatch(records) ? -1 : partition.logStartOffset;
+
+function logStartIn(error: KafkaErrorName, partition: Partition | null, records: Uint8Array | null): number {
+  if (partition === null || records === null) return -1;
+  const hasReachedLog = !CHECKED_BEFORE_LOG.has(error) && isOneBatch(records);
+  return hasReachedLog ? partition.logStartOffset : -1;
+}
+
+function refusalOfTopic(topic: { readonly internal: boolean } | null, byId: boolean): KafkaErrorName | null {
+  if (topic === null) return byId ? "UNKNOWN_TOPIC_ID" : "UNKNOWN_TOPIC_OR_PARTITION";
+  return topic.internal ? "INVALID_TOPIC_EXCEPTION" : null;
+}
 
 function errorRow(
   index: number,

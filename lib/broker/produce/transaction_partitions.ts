@@ -63,7 +63,8 @@ export class TransactionPartitions {
       { ...joining, isCheck: !isNewEpoch, version: isNewEpoch ? 2 : 1 },
       deadline,
     );
-    return error === "NONE" && !isNewEpoch && missing !== undefined && missing.size > 0 ? "TRANSACTION_ABORTABLE" : error;
+    if (error !== "NONE" || isNewEpoch) return error;
+    return missing !== undefined && missing.size > 0 ? "TRANSACTION_ABORTABLE" : "NONE";
   }
 
   async #joinAt(node: NodeId, requests: NodeRequests, joining: Joining, deadline: Deadline): Promise<KafkaErrorName> {

@@ -54,6 +54,7 @@ export const importUsers = handler({
 
 function isValid({ user, mechanism, salt, iterations, storedKey, serverKey }: Infer<typeof ImportUsers.request>["credentials"][number]) {
   const isKey = (key: string) => BASE64.test(key) && Uint8Array.fromBase64(key).length === KEY_BYTES[mechanism - 1];
-  return user !== "" && iterations >= SCRAM_ITERATIONS_MIN && iterations <= SCRAM_ITERATIONS_MAX && BASE64.test(salt) &&
-    isKey(storedKey) && isKey(serverKey);
+  const hasValidCost = iterations >= SCRAM_ITERATIONS_MIN && iterations <= SCRAM_ITERATIONS_MAX;
+  const hasValidSecrets = BASE64.test(salt) && isKey(storedKey) && isKey(serverKey);
+  return user !== "" && hasValidCost && hasValidSecrets;
 }

@@ -171,16 +171,23 @@ function movesText({ runningCount, planned, isComplete }: Responses.Balance): st
   return `${counted(runningCount, "move")} running, ${isComplete ? "" : "at least "}${planned.length} planned (${bytes})`;
 }
 
+function stateOf({ isLeaving, isFenced, isBroker }: NodeLoad): string {
+  if (isLeaving) return "leaving";
+  if (isFenced) return "fenced";
+  return isBroker ? "active" : "no broker";
+}
+
 function report(out: Output, balance: Responses.Balance): string {
   const { nodes, planned, runningCount, isOutage, waitsFor, obstacles, pinned } = balance;
   const right = (title: string) => ({ title, align: "right" as const });
   const size = (bytes: number | null) => bytes === null ? null : sizeText(bytes);
-  const stateOf = ({ isLeaving, isFenced, isBroker }: NodeLoad) =>
-    isLeaving ? "leaving" : isFenced ? "fenced" : isBroker ? "active" : "no broker";
   const isIdle = planned.length + runningCount === 0;
+  const idleText = isOutage || obstacles.length > 0 ? "No move is planned" : "The cluster is balanced";
+  const waitText = isOutage ? waitsFor ?? "Nothing is balanced while a broker does not answer" : waitsFor;
+  const showsWait = isOutage || !isIdle;
   const notes = [
-    !isIdle ? movesText(balance) : isOutage || obstacles.length > 0 ? "No move is planned" : "The cluster is balanced",
-    ...isOutage ? [waitsFor ?? "Nothing is balanced while a broker does not answer"] : waitsFor === null || isIdle ? [] : [waitsFor],
+    isIdle ? idleText : movesText(balance),
+    ...showsWait && waitText !== null ? [waitText] : [],
     ...obstacles.map(({ message }) => message),
     ...pinned.length === 0 ? [] : [`Balancing leaves out ${listed("pinned topic", pinned)}`],
   ];

@@ -199,14 +199,11 @@ async function failureText(host: HostProcess, { node: { id, path }, child }: Run
   const how = await child.ended;
   const log = (await host.readText(`${path}.log`)).trim().split("\n").slice(-LINES).join("\n");
   const cause = log === "" ? "It has written no message" : log;
-  const advice = how === ExitCode.config
-    ? `Correct ${hasSet ? "--set or " : ""}${data}/node-${id}.properties`
-    : typeof how === "string"
-    ? "The system has ended the process. Check the free memory"
-    : `Correct the cause. ${data}/node-${id}.log has more details`;
-  return `Node ${id} did not start (${
-    typeof how === "number" ? `exit code ${how}` : how
-  }):\n${cause}\n${advice}, then run this command again\n`;
+  const ending = typeof how === "number" ? `exit code ${how}` : how;
+  const text = (advice: string) => `Node ${id} did not start (${ending}):\n${cause}\n${advice}, then run this command again\n`;
+  if (how === ExitCode.config) return text(`Correct ${hasSet ? "--set or " : ""}${data}/node-${id}.properties`);
+  if (typeof how === "string") return text("The system has ended the process. Check the free memory");
+  return text(`Correct the cause. ${data}/node-${id}.log has more details`);
 }
 
 /** Time after which a node that does not stop is killed. Acknowledged records are on disk, so they are not lost. */

@@ -43,14 +43,11 @@ function levelText(out: Output, { level, possibleLevel, risesInMs, nodes }: Resp
     [{ title: "NODE", align: "right" }, { title: "VERSION" }, { title: "HIGHEST LEVEL" }],
     nodes.map(({ id, version, levelMax }) => [id, version ?? "unknown", String(levelMax ?? "not reachable")]),
   );
-  const next = risesInMs !== null
-    ? `. It rises to ${possibleLevel} in ${durationText(risesInMs)}`
-    : possibleLevel > level
-    ? `. It can rise to ${possibleLevel}, but a node has "version.level.delay.ms=-1"`
-    : newestLevel > level
-    ? `. It rises when all nodes run and support level ${newestLevel}`
-    : "";
-  return `${table}\nThe cluster has version level ${level}${next}\n`;
+  const now = `${table}\nThe cluster has version level ${level}`;
+  if (risesInMs !== null) return `${now}. It rises to ${possibleLevel} in ${durationText(risesInMs)}\n`;
+  if (possibleLevel > level) return `${now}. It can rise to ${possibleLevel}, but a node has "version.level.delay.ms=-1"\n`;
+  if (newestLevel > level) return `${now}. It rises when all nodes run and support level ${newestLevel}\n`;
+  return `${now}\n`;
 }
 
 export const mayStop = command({

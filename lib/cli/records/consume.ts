@@ -311,8 +311,9 @@ async function hasFinalAssignment(
   if (partitions.every((partition) => own.has(keyOf(partition)))) return true;
   const { state, members } = valueOf((await admin.describeGroups([group])).get(group)!);
   const assigned = new Set(members.flatMap(({ assignment }) => assignment.map(keyOf)));
-  return state === "Stable" && partitions.every((partition) => assigned.has(keyOf(partition))) &&
-    members.some(({ assignment }) => assignment.length === own.size && assignment.every((partition) => own.has(keyOf(partition))));
+  const areAllAssigned = partitions.every((partition) => assigned.has(keyOf(partition)));
+  const isOwn = (assignment: readonly TopicPartition[]) => assignment.length === own.size && assignment.every((one) => own.has(keyOf(one)));
+  return state === "Stable" && areAllAssigned && members.some(({ assignment }) => isOwn(assignment));
 }
 
 /** Timeout of one read. Ctrl-C takes effect after this time at the latest. */

@@ -55,8 +55,9 @@ async function loadSecured(host: HostProcess, flags: ServeFlags): Promise<Pick<S
   const readText = (path: string) => isMissing && path.startsWith(`${directory}/`) ? Promise.resolve(PLACEHOLDER) : host.readText(path);
   const settings = new Map([...flags.settings, ["secrets.dir", directory]]);
   const joins = cluster.ok && cluster.value?.isFounder === false;
-  const shared = joins ? isMissing ? [copySecrets(directory)] : [] : values.controllerQuorumVoters.length > 1 ? [NO_SHARED_SECRETS] : [];
-  const problems = [...flags.problems, ...shared];
+  const problems = [...flags.problems];
+  if (joins && isMissing) problems.push(copySecrets(directory));
+  if (!joins && values.controllerQuorumVoters.length > 1) problems.push(NO_SHARED_SECRETS);
   return { ...await loadFor({ ...host, readText }, { ...flags, settings, problems }), secrets: { directory, isMissing } };
 }
 

@@ -199,7 +199,9 @@ export class Producer implements ProducerApi {
   }
 
   #add(record: OutgoingRecord, time: SendTime, delivery: Delivery, appendId: number, owner: RecordOwner | null): void {
-    const refusal = this.#closing !== null ? CLOSED : owner !== null ? owner.refusal : this.#transactions !== null ? OUTSIDE : null;
+    if (this.#closing !== null) return delivery.onFailed(appendId, CLOSED);
+    if (owner === null && this.#transactions !== null) return delivery.onFailed(appendId, OUTSIDE);
+    const refusal = owner?.refusal ?? null;
     if (refusal !== null) return delivery.onFailed(appendId, refusal);
     let parts;
     try {

@@ -102,8 +102,13 @@ export class ShareSession {
 
   /** Whether a fetch can be the next request. A fetch cannot carry renewals, and adds each acknowledged partition to the session. */
   get canFetch(): boolean {
-    return this.inFlight === null && this.wanted.size > 0 &&
-      [...this.#partitions.values()].every((one) => one.queued.renewals === null && (one.queued.outcomes === null || this.wanted.has(one)));
+    if (this.inFlight !== null || this.wanted.size === 0) return false;
+    for (const partition of this.#partitions.values()) {
+      const { renewals, outcomes } = partition.queued;
+      if (renewals !== null) return false;
+      if (outcomes !== null && !this.wanted.has(partition)) return false;
+    }
+    return true;
   }
 
   /** Acquires records, and sends the queued outcomes. */

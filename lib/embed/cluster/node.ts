@@ -69,7 +69,9 @@ export class ClusterNode {
   get state(): NodeState {
     const run = this.#run;
     if (run === null) return "stopped";
-    return run.process.isPaused ? "paused" : run.stopping !== null ? "stopping" : run.node === null ? "starting" : "running";
+    if (run.process.isPaused) return "paused";
+    if (run.stopping !== null) return "stopping";
+    return run.node === null ? "starting" : "running";
   }
 
   /** The error with which the node has ended by itself since its last start, for example after its disk hung for too long. */

@@ -127,6 +127,8 @@ function normalizedDefault(declared: AvroType | undefined, value: Json): Json | 
   if (!isNumber(value)) return value;
   const text = value.toString();
   const isLong = /^-?\d{1,19}$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text);
-  if (!isFloat || !isLong && !text.includes(".")) return isLong && (type.kind === "int" || type.kind === "long") ? value : undefined;
+  if (type.kind === "int" || type.kind === "long") return isLong ? value : undefined;
+  if (!isFloat) return undefined;
+  if (!isLong && !text.includes(".")) return undefined;
   return javaDouble(type.kind === "float" ? shortestFloat(Math.fround(Number(text))) : Number(text));
 }

@@ -113,11 +113,13 @@ export function ended(current: StoredTransaction, command: EndCommand, nowMs: nu
   const isSameResult = state === (isCommit ? "CompleteCommit" : "CompleteAbort");
   // If each transaction has its own epoch, a repeated request has the previous epoch, and possibly the previous producer id.
   // If an older client has ended the last transaction, the epoch did not change then: the previous epoch belongs to a fenced producer.
-  const isRetry = hasNewEpochs && current.version >= 2 && isComplete && (
-    producerId === current.producerId && producerEpoch === current.producerEpoch - 1 ||
-    producerId === current.previousProducerId && isEpochExhausted(producerEpoch) && current.producerEpoch === 0
-  );
-  if (isRetry) return !isSameResult ? "INVALID_TXN_STATE" : current.producerEpoch === EPOCH_MAX ? "PRODUCER_FENCED" : "repeated";
+  const hasPreviousEpoch = producerId === current.producerId && producerEpoch === current.producerEpoch - 1;
+  const hasPreviousId = producerId === current.previousProducerId && isEpochExhausted(producerEpoch) && current.producerEpoch === 0;
+  const hasEndedWithNewEpoch = current.version >= 2 && isComplete;
+  if (hasNewEpochs && hasEndedWithNewEpoch && (hasPreviousEpoch || hasPreviousId)) {
+    if (!isSameResult) return "INVALID_TXN_STATE";
+    return current.producerEpoch === EPOCH_MAX ? "PRODUCER_FENCED" : "repeated";
+  }
   if (producerId !== current.producerId) return "INVALID_PRODUCER_ID_MAPPING";
   if (!hasCurrentEpoch(command, current)) return "PRODUCER_FENCED";
   if (!hasNewEpochs) {

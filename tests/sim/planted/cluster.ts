@@ -128,8 +128,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a fenced producer gets the epoch of an older client",
     suite,
     file: "lib/state/transactions/transitions.ts",
-    line: "hasNewEpochs && current.version >= 2 && ",
-    wrong: "hasNewEpochs && ",
+    line: "current.version >= 2 && isComplete",
+    wrong: "isComplete",
     script: "tests/sim/scripts/cluster/mixed_transaction_protocols.json",
   },
   {

@@ -88,8 +88,8 @@ export const PLANTED: readonly PlantedBug[] = [
     "broker",
     "an old producer writes to a partition that is not in its transaction",
     "lib/broker/produce/transaction_partitions.ts",
-    '!isNewEpoch && missing !== undefined && missing.size > 0 ? "TRANSACTION_ABORTABLE" : error',
-    '!isNewEpoch && missing !== undefined && missing.size < 0 ? "TRANSACTION_ABORTABLE" : error',
+    'missing !== undefined && missing.size > 0 ? "TRANSACTION_ABORTABLE"',
+    'missing !== undefined && missing.size < 0 ? "TRANSACTION_ABORTABLE"',
   ),
   planted(
     "cluster",

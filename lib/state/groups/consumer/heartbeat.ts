@@ -77,7 +77,9 @@ function refuseHeartbeat(
  * is valid only if all partitions listed in the heartbeat are still assigned to the member.
  */
 function isCurrent({ epoch, previousEpoch, assigned }: MemberAssignment, received: number, owned: PartitionList | null): boolean {
-  return received === epoch || (received < epoch && received === previousEpoch && owned !== null && includesAll(assigned, owned));
+  if (received === epoch) return true;
+  const hasMissedReply = received < epoch && received === previousEpoch;
+  return hasMissedReply && owned !== null && includesAll(assigned, owned);
 }
 
 function leave(context: StepContext, group: ConsumerGroup, member: ConsumerMember, command: ConsumerHeartbeatCommand): void {

@@ -99,8 +99,9 @@ export function becomesClassic(
   const members = [...group.members];
   if (old.details.classic !== null || members.some((member) => member !== old && member.details.classic === null)) return false;
   const { subscription } = old.details;
-  const isSettled = group.epoch === group.targetEpoch && group.topicsVersion === topics.version &&
-    members.every(({ assignment: { state, epoch } }, row) => members[row] === old || (state === "stable" && epoch === group.epoch));
+  const isTargetCurrent = group.epoch === group.targetEpoch && group.topicsVersion === topics.version;
+  const isStable = ({ assignment: { state, epoch } }: typeof old) => state === "stable" && epoch === group.epoch;
+  const isSettled = isTargetCurrent && members.every((member) => member === old || isStable(member));
   group.update(old, details);
   return downgradeIfClassic(context, group, isSettled && old.details.subscription === subscription ? topics : null);
 }

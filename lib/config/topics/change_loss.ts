@@ -138,11 +138,11 @@ function changed(values: Values, { type, operations }: SettingsChange): Values {
 
 function lossOfUndo(brokers: readonly BeforeAndAfter<BrokerLayers>[], { undoMs, deletions, nowMs, topicsText }: Undoable): string | null {
   const overrideOf = ({ own, ofAll }: BrokerLayers) => own.get(UNDO_SETTING) ?? ofAll.get(UNDO_SETTING);
-  const timeOf = (broker: BrokerLayers) =>
-    Number(overrideOf(broker) ?? (broker.atStart === null ? 0 : broker.atStart.get(UNDO_SETTING) ?? UNDO_DEFAULT_MS));
-  const lowered = brokers.filter(([before, after]) =>
-    overrideOf(before) !== overrideOf(after) && timeOf(after) < Math.max(timeOf(before), undoMs)
-  );
+  // A broker that cannot be asked may have started with any time.
+  const timeAtStart = ({ atStart }: BrokerLayers) => atStart === null ? 0 : atStart.get(UNDO_SETTING) ?? UNDO_DEFAULT_MS;
+  const timeOf = (broker: BrokerLayers) => Number(overrideOf(broker) ?? timeAtStart(broker));
+  const affected = brokers.filter(([before, after]) => overrideOf(before) !== overrideOf(after));
+  const lowered = affected.filter(([before, after]) => timeOf(after) < Math.max(timeOf(before), undoMs));
   if (lowered.length === 0) return null;
   const nextMs = Math.min(...lowered.map(([, after]) => timeOf(after)));
   const time = nextMs === 0 ? "a time that depends on a node that cannot be asked now" : `only ${durationText(nextMs)}`;
@@ -150,9 +150,8 @@ function lossOfUndo(brokers: readonly BeforeAndAfter<BrokerLayers>[], { undoMs, 
   if (deletions === null) return `${first} All older ones vanish from the bucket, which cannot list them now.`;
   const listed = (kind: string, what: string) => {
     // The time of deleted records is that of the latest ones. Earlier ones may vanish before.
-    const names = deletions.filter((one) => one.kind === kind && (kind === "records" || one.atMs + nextMs <= nowMs)).map(({ topic }) =>
-      topic
-    );
+    const ofKind = deletions.filter((one) => one.kind === kind);
+    const names = ofKind.filter(({ atMs }) => kind === "records" || atMs + nextMs <= nowMs).map(({ topic }) => topic);
     return names.length === 0 ? [] : [`${what} ${topicsText(names)}`];
   };
   const lost = [...listed("topic", "the copy of"), ...listed("records", "the records that were deleted before that time from")];

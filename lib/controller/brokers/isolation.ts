@@ -54,7 +54,8 @@ export class Isolation {
     const missesLeader = leader === null && others.some((id) => peers.reportsLeader(id) && peers.isConnected(id));
     this.#missesLeaderSince = missesLeader ? Math.min(this.#missesLeaderSince, now) : Infinity;
     const missedMs = MISSED_LEADER_MS + 2 * controller.roundTrips.longestMs;
-    const isIsolated = leader === null && !hasMajority && othersMayHaveLeader || now - this.#missesLeaderSince >= missedMs;
+    const isInMinority = leader === null && !hasMajority && othersMayHaveLeader;
+    const isIsolated = isInMinority || now - this.#missesLeaderSince >= missedMs;
     if (leader === null) this.#timer = io.timers.after(CHECK_MS, () => this.#check());
     if (isIsolated === this.#isIsolated) return;
     this.#isIsolated = isIsolated;

@@ -10,6 +10,7 @@ import {
   comparedReplicas,
   type LogEnd,
   type MetadataImage,
+  type PartitionImage,
   type PartitionKey,
   type PartitionToElect,
   type TopicImage,
@@ -52,7 +53,8 @@ export class LogElections {
   /** Schedules an election if enough eligible replicas of a partition run. @param topics the topics that may need one. */
   check(topics: Iterable<TopicImage>, delayMs = DELAY_MS): void {
     const { io, raft } = this.#options;
-    if (this.#timer !== null || this.#isClosed || raft.role !== "leader" || this.#electable(topics, false).length === 0) return;
+    if (this.#timer !== null || this.#isClosed) return;
+    if (raft.role !== "leader" || this.#electable(topics, false).length === 0) return;
     this.#timer = io.timers.after(delayMs, () => void this.#elect());
   }
 
@@ -68,16 +70,20 @@ export class LogElections {
     const questions = [];
     const compared = [];
     for (const key of partitions ?? this.#electable(image.topics.values(), isUnclean)) {
-      const { topicId, partitions } = image.topics.get(key.topic) ?? {};
-      const state = partitions?.[key.partition];
+      const topic = image.topics.get(key.topic);
+      const state = topic?.partitions[key.partition];
       const comparison = { partitionEpoch: state?.partitionEpoch ?? -1, logs: [] as (LogEnd & { id: NodeId })[] };
       compared.push({ ...key, comparison });
-      const asked = state === undefined ? [] : comparedReplicas(image, state, isUnclean);
-      questions.push(...asked.map((id) => ({ id, topicId: topicId!, partition: key.partition, ...comparison })));
+      if (topic === undefined || state === undefined) continue;
+      // Each question shares the list `logs` with its comparison.
+      const question = { topicId: topic.topicId, partition: key.partition, ...comparison };
+      for (const id of comparedReplicas(image, state, isUnclean)) questions.push({ id, ...question });
     }
     const answerBy = narrow(deadline, "compare logs", io.clock.mono(), ANSWER_MS);
-    await Promise.all(Array.from(Map.groupBy(questions, ({ id }) => id), async ([id, own]) => {
-      for (const [at, end] of (await askLogEnds(id, own, answerBy)).entries()) if (end.endOffset >= 0) own[at]?.logs.push({ ...end, id });
+    const byNode = Map.groupBy(questions, ({ id }) => id);
+    await Promise.all(Array.from(byNode, async ([id, own]) => {
+      const ends = await askLogEnds(id, own, answerBy);
+      for (const [at, end] of ends.entries()) if (end.endOffset >= 0) own[at]?.logs.push({ ...end, id });
     }));
     return compared;
   }
@@ -87,9 +93,8 @@ export class LogElections {
     const deadline = io.deadlines.in("elect the best logs", ELECTION_MS);
     try {
       const partitions = await this.compare(null, false, deadline);
-      const elected = (await proposals.propose({ kind: "electLeaders", partitions, isUnclean: false }, deadline)).filter(({ row }) =>
-        row.ok
-      );
+      const elections = await proposals.propose({ kind: "electLeaders", partitions, isUnclean: false }, deadline);
+      const elected = elections.filter(({ row }) => row.ok);
       if (elected.length > 0) log("info", "Elected the replicas with the best logs after a crash", { partitions: elected.length });
     } catch (error) {
       if (!this.#isClosed) log("warn", "Cannot elect the replicas with the best logs", { cause: String(error) });
@@ -100,9 +105,10 @@ export class LogElections {
 
   #electable(topics: Iterable<TopicImage>, isUnclean: boolean): readonly PartitionKey[] {
     const image = this.#options.image();
+    const logsMin = isUnclean ? 1 : COMPARED_LOGS_MIN;
+    const isElectable = (state: PartitionImage) => comparedReplicas(image, state, isUnclean).length >= logsMin;
     return [...topics].flatMap(({ name, partitions }) =>
-      partitions.filter((state) => comparedReplicas(image, state, isUnclean).length >= (isUnclean ? 1 : COMPARED_LOGS_MIN))
-        .map(({ partition }) => ({ topic: name, partition }))
+      partitions.filter(isElectable).map(({ partition }) => ({ topic: name, partition }))
     );
   }
 }

@@ -35,7 +35,8 @@ export class PreferredLeaders {
 
   /** Schedules an election if the preferred leader of a partition could take over. @param topics the topics that have changed. */
   check(topics: Iterable<TopicImage>): void {
-    if (this.#timer !== null || this.#isClosed || this.#options.raft.role !== "leader" || withOtherLeader(topics, 1).length === 0) return;
+    if (this.#timer !== null || this.#isClosed) return;
+    if (this.#options.raft.role !== "leader" || withOtherLeader(topics, 1).length === 0) return;
     this.#timer = this.#options.io.timers.after(this.#options.delayMs, () => void this.#elect());
   }
 
@@ -65,7 +66,8 @@ function withOtherLeader(topics: Iterable<TopicImage>, countMax: number): readon
   const found: PartitionKey[] = [];
   for (const { name, partitions } of topics) {
     for (const state of partitions) {
-      if (mayElectPreferred(state) && found.push({ topic: name, partition: state.partition }) === countMax) return found;
+      if (mayElectPreferred(state)) found.push({ topic: name, partition: state.partition });
+      if (found.length === countMax) return found;
     }
   }
   return found;

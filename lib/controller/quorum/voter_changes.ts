@@ -108,8 +108,12 @@ export class VoterChanges {
     const isDeposed = (): boolean => !driver.running || raft.role !== "leader" || raft.term !== term;
     const invalid = () => refusalOfVoterChange(proposals.speculative!, raft.voters, command);
     const isDone = (): boolean => raft.voters.includes(command.id) === command.isVoter;
-    const mayDecide = (): boolean =>
-      isDeposed() || raft.mayChangeVoters && (isDone() || invalid() !== null || clock.mono() >= waitsUntil || !this.#unsafe(command));
+    const mayDecide = (): boolean => {
+      if (isDeposed()) return true;
+      if (!raft.mayChangeVoters) return false;
+      if (isDone() || invalid() !== null) return true;
+      return clock.mono() >= waitsUntil || this.#unsafe(command) === null;
+    };
     while (driver.stepping || !mayDecide()) await (driver.stepping ? null : this.#until(mayDecide, deadline));
     if (isDeposed()) throw new NotController(raft.leader, false);
     // The state machine answers an invalid request and a repeated one, because its reply waits for the pending entries.

@@ -41,6 +41,8 @@ export const READY_AFTER_MS = 500;
 /** Longest time for which a leaving voter waits for a replacement that is not ready yet. */
 export const REPLACEMENT_WAIT_MS = 10_000;
 
+type Order = (a: QuorumNode, b: QuorumNode) => number;
+
 const add = ({ id }: QuorumNode, cause: string): VoterChange => ({ id, isVoter: true, cause });
 const remove = ({ id }: QuorumNode, cause: string): VoterChange => ({ id, isVoter: false, cause });
 
@@ -56,17 +58,22 @@ export function keepsLiveMajority(nodes: readonly QuorumNode[], change: Pick<Vot
   return 2 * voters.filter(({ isLive }) => isLive).length > voters.length;
 }
 
+const isReady = ({ isLive, isServing, unchangedMs }: QuorumNode): boolean => isLive && isServing && unchangedMs >= READY_AFTER_MS;
+const isSettled = ({ isLive, isLeaving, rack }: QuorumNode): boolean => isLive && !isLeaving && rack !== null;
+
 function wantedChange(view: QuorumView): VoterChange | null {
   const isDead = ({ isLive, unchangedMs }: QuorumNode): boolean => !isLive && unchangedMs >= view.deadAfterMs;
   const voters = view.nodes.filter(({ isVoter }) => isVoter);
   const staying = voters.filter(({ isLeaving }) => !isLeaving);
   const candidates = view.nodes.filter((node) => !node.isVoter && !node.isLeaving && !isDead(node));
   const inRack = ({ rack }: QuorumNode): number => staying.filter((voter) => voter.rack === rack).length;
-  const ready = candidates.filter(({ isLive, isServing, unchangedMs }) => isLive && isServing && unchangedMs >= READY_AFTER_MS)
-    .sort((a, b) => inRack(a) - inRack(b) || a.id - b.id);
+  const ready = candidates.filter(isReady).sort((a, b) => inRack(a) - inRack(b) || a.id - b.id);
   const [best] = ready;
+  const downFirst: Order = (a, b) => Number(a.isLive) - Number(b.isLive);
+  const fullRackFirst: Order = (a, b) => inRack(b) - inRack(a);
+  const leaderLast: Order = (a, b) => Number(a.id === view.leader) - Number(b.id === view.leader);
   // The most dispensable voter comes first.
-  voters.sort((a, b) => +a.isLive - +b.isLive || inRack(b) - inRack(a) || +(a.id === view.leader) - +(b.id === view.leader) || b.id - a.id);
+  voters.sort((a, b) => downFirst(a, b) || fullRackFirst(a, b) || leaderLast(a, b) || b.id - a.id);
   const wanted = wantedCount(view, [...staying, ...candidates]);
   const isOdd = voters.length % 2 === 1;
 
@@ -83,15 +90,16 @@ function wantedChange(view: QuorumView): VoterChange | null {
   if (view.size === "manual") return null;
   if (voters.length > wanted) return remove(voters[0]!, `the wanted number of voters is ${wanted}`);
   if (best === undefined) return null;
+  const missingCount = wanted - voters.length;
   // An even number of voters tolerates no more failures than one voter less, so nodes are added in pairs.
-  if (ready.length >= Math.min(isOdd ? 2 : 1, wanted - voters.length) && voters.length < wanted) {
-    return add(best, `the wanted number of voters is ${wanted}`);
-  }
+  const nextCount = Math.min(isOdd ? 2 : 1, missingCount);
+  if (missingCount > 0 && ready.length >= nextCount) return add(best, `the wanted number of voters is ${wanted}`);
   const dead = voters.find(isDead);
   if (dead !== undefined) return remove(dead, `it has been down for too long, and node ${best.id} can replace it`);
   // The next step removes a voter of the fullest rack. Nodes without a rack may be anywhere, so they give no reason for a change.
-  const isCalm = voters.length === wanted && voters.every(({ isLive, isLeaving, rack }) => isLive && !isLeaving && rack !== null);
-  return isCalm && best.rack !== null && inRack(voters[0]!) - inRack(best) >= 2 ? add(best, "its rack has too few voters") : null;
+  const isCalm = missingCount === 0 && voters.every(isSettled);
+  if (!isCalm || best.rack === null) return null;
+  return inRack(voters[0]!) - inRack(best) >= 2 ? add(best, "its rack has too few voters") : null;
 }
 
 /** @param nodes the nodes that could vote. Includes dead voters, so that an outage never lowers the number. */

@@ -27,9 +27,11 @@ export function checkDecision(state: MetadataState, records: readonly MetadataRe
   const wasActive: IsActive = (id) => isActive(state, id);
   const willBeActive: IsActive = (id) => fenced.has(id) ? !fenced.get(id) : wasActive(id);
   const check = (topic: TopicImage, before: PartitionImage | undefined, next: PartitionImage): void => {
-    const rule = brokenRule(next, willBeActive) ?? (before === undefined || before === next ? null : brokenRuleOfChange(before, next));
-    // A partition that was stored in a wrong state by a bug must not stop one controller after another.
-    if (rule === null || before !== undefined && brokenRule(before, wasActive) !== null) return;
+    const isChange = before !== undefined && before !== next;
+    const rule = brokenRule(next, willBeActive) ?? (isChange ? brokenRuleOfChange(before, next) : null);
+    if (rule === null) return;
+    // A partition that a bug has stored in a wrong state must not stop one controller after another.
+    if (before !== undefined && brokenRule(before, wasActive) !== null) return;
     broken(`${rule}, but "${topic.name}-${next.partition}" changes from ${JSON.stringify(before ?? null)} to ${JSON.stringify(next)}`);
   };
 

@@ -63,8 +63,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "a broker without all committed records becomes leader",
     suite,
     file: "lib/state/metadata/partitions/leadership.ts",
-    line: "?? replicas.find((id) => elr.includes(id) && isCandidate(id));",
-    wrong: "?? replicas.find((id) => isActive(id));",
+    line: "candidates.find((id) => elr.includes(id));",
+    wrong: "replicas.find((id) => isActive(id));",
   },
   {
     name: "a broker that has restarted continues to lead in the same epoch",
@@ -227,8 +227,8 @@ export const PLANTED: readonly PlantedBug[] = [
     name: "an unclean election chooses the first running replica",
     suite: "operator",
     file: "lib/state/metadata/partitions/best_log.ts",
-    line: "isUnclean ? [byEnd, byDamage]",
-    wrong: "isUnclean ? [() => 0, () => 0]",
+    line: "logs.toSorted((a, b) => byEnd(a, b) || byDamage(a, b))",
+    wrong: "logs",
   },
   {
     name: "nodes do not notice that an old copy has forked the metadata",

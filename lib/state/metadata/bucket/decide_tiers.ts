@@ -4,6 +4,8 @@ import type { TierChange } from "../commands.ts";
 import type { MetadataImage, PartitionTier, TopicImage } from "../image.ts";
 import type { MetadataRecord } from "../encoding/records.ts";
 
+const UNCHECKED: PartitionTier = { startOffset: 0, checkedEpoch: -1 };
+
 /** Returns whether some records of the partition may be only in the bucket. */
 export const isTiered = (tier: PartitionTier | undefined): boolean => tier !== undefined && tier.checkedEpoch >= 0;
 
@@ -22,8 +24,13 @@ export function changeTiers(state: MetadataImage, changes: readonly TierChange[]
   return { records: records.filter(({ tiers }) => tiers.length > 0), reply: null };
 }
 
+/** Returns null if the tiering of the partition ends. */
 function changed(tier: PartitionTier | undefined, { action, startOffset, leaderEpoch }: TierChange): PartitionTier | null {
-  if (action === "end") return tier !== undefined && tier.startOffset > startOffset ? tier : null;
-  const checkedEpoch = action === "check" ? leaderEpoch : tier?.checkedEpoch ?? -1;
-  return { startOffset: Math.max(startOffset, tier?.startOffset ?? 0), checkedEpoch };
+  if (action === "end") {
+    const wouldUndelete = tier !== undefined && tier.startOffset > startOffset;
+    return wouldUndelete ? tier : null;
+  }
+  const before = tier ?? UNCHECKED;
+  const checkedEpoch = action === "check" ? leaderEpoch : before.checkedEpoch;
+  return { startOffset: Math.max(startOffset, before.startOffset), checkedEpoch };
 }

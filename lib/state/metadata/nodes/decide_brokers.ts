@@ -11,7 +11,15 @@ import {
 import type { Decision } from "../../machine.ts";
 import type { BrokerInstance, BrokerToRegister } from "../commands.ts";
 import { LOST_BROKER_EPOCH, type PartitionImage, type TopicImage } from "../image.ts";
-import { electLeader, eligibleReplicas, forgetReplica, shrinkInSync, withDoubt, withInSync } from "../partitions/leadership.ts";
+import {
+  electLeader,
+  eligibleReplicas,
+  forgetReplica,
+  mayBeElected,
+  shrinkInSync,
+  withDoubt,
+  withInSync,
+} from "../partitions/leadership.ts";
 import { targetReplicas } from "../partitions/moves.ts";
 import type { MetadataRecord } from "../encoding/records.ts";
 import { type MetadataRules, minInSyncOf } from "../rules.ts";
@@ -45,12 +53,13 @@ export function registerBroker(
     let next = isInDoubt ? withDoubt(partition, id) : partition;
     const longer = longerOn.size === 0 ? undefined : longerOn.get(`${topic.topicId}/${partition.partition}`);
     // The broker names only the first longer log. That replica may have left the ISR since, because a third one has still more records.
-    const isShorter = longer !== undefined && ([...partition.isr, ...partition.elr].includes(longer) || partition.isr.some(isOther));
+    const isShorter = longer !== undefined && (mayBeElected(partition, longer) || partition.isr.some(isOther));
     if (hasLostData || isShorter) next = forgetReplica(next, id, minInSync);
     if (next.leader === id && (hasLostData || next.replicas.length > 1)) next = electLeader(next, isOther, minInSync);
     next = electLeader(next, (other) => other === id || isOther(other), minInSync);
     // The nodes may have restarted with a lower `min.insync.replicas`. The leader commits nothing while there are eligible leader replicas.
-    if (next.elr.length > 0 && eligibleReplicas(next, next.isr, minInSync).length === 0) next = withInSync(next, next.isr, minInSync);
+    const hasNeedlessElr = next.elr.length > 0 && eligibleReplicas(next, next.isr, minInSync).length === 0;
+    if (hasNeedlessElr) next = withInSync(next, next.isr, minInSync);
     const mayGrow = growsWithCluster(topic.name) && !state.leaving.has(id);
     return mayGrow ? withReplica(next, id, rules.internalReplicationFactor(topic.name)) : next;
   });

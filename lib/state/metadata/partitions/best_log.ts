@@ -12,7 +12,9 @@ export function comparedReplicas(
   { leader, replicas, elr }: PartitionImage,
   isUnclean: boolean,
 ): readonly NodeId[] {
-  return leader === -1 ? (isUnclean ? replicas : elr).filter((id) => brokers.get(id)?.fenced === false) : [];
+  if (leader !== -1) return [];
+  const candidates = isUnclean ? replicas : elr;
+  return candidates.filter((id) => brokers.get(id)?.fenced === false);
 }
 
 const byEnd = (a: LogEnd, b: LogEnd): number => b.epoch - a.epoch || b.endOffset - a.endOffset;
@@ -23,13 +25,24 @@ const byDamage = (a: LogEnd, b: LogEnd): number => Number(a.isDamaged) - Number(
  * because a silent one may have the most records.
  */
 export function bestLog(image: MetadataImage, partition: PartitionImage, comparison: LogComparison, isUnclean: boolean): NodeId | null {
+  if (comparison.partitionEpoch !== partition.partitionEpoch) return null;
   const asked = comparedReplicas(image, partition, isUnclean);
   const logs = asked.flatMap((id) => comparison.logs.filter((log) => log.id === id));
-  if (comparison.partitionEpoch !== partition.partitionEpoch || logs.length < (isUnclean ? asked.length : COMPARED_LOGS_MIN)) return null;
-  // If an eligible log is damaged, it is on the one bad disk, and any other has all committed records.
-  const [first, second] = isUnclean ? [byEnd, byDamage] : [byDamage, byEnd];
-  const endMin = isUnclean ? 0 : committedEnd(logs);
-  return logs.filter(({ endOffset }) => endOffset >= endMin).sort((a, b) => first(a, b) || second(a, b))[0]?.id ?? null;
+  if (isUnclean) return logs.length < asked.length ? null : longestLog(logs);
+  return logs.length < COMPARED_LOGS_MIN ? null : safestLog(logs);
+}
+
+function longestLog(logs: LogComparison["logs"]): NodeId | null {
+  const [best] = logs.toSorted((a, b) => byEnd(a, b) || byDamage(a, b));
+  return best?.id ?? null;
+}
+
+/** Prefers an intact log. If an eligible log is damaged, it is on the one bad disk, and any other has all committed records. */
+function safestLog(logs: LogComparison["logs"]): NodeId | null {
+  const endMin = committedEnd(logs);
+  const complete = logs.filter(({ endOffset }) => endOffset >= endMin);
+  const [best] = complete.toSorted((a, b) => byDamage(a, b) || byEnd(a, b));
+  return best?.id ?? null;
 }
 
 /**
@@ -37,5 +50,6 @@ export function bestLog(image: MetadataImage, partition: PartitionImage, compari
  * all offsets before its end are committed. Returns the highest such end, or 0.
  */
 function committedEnd(logs: readonly LogEnd[]): number {
-  return Math.max(0, ...logs.filter(({ epoch, isDamaged }) => epoch < 0 && !isDamaged).map(({ endOffset }) => endOffset));
+  const emptied = logs.filter(({ epoch, isDamaged }) => epoch < 0 && !isDamaged);
+  return Math.max(0, ...emptied.map(({ endOffset }) => endOffset));
 }

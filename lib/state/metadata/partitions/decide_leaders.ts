@@ -1,5 +1,5 @@
 /** Handles changes of in-sync replicas that partition leaders propose (KIP-497), and elections that administrators request (KIP-460). */
-import type { NodeId, Uuid } from "../../../protocol/mod.ts";
+import type { ConfiguredMinInSync, NodeId, Uuid } from "../../../protocol/mod.ts";
 import type { Decision } from "../../machine.ts";
 import {
   done,
@@ -65,24 +65,37 @@ export function changeInSync(
     if (isChanged && partition.leaderEpoch === change.leaderEpoch && isSame(partition.isr, change.isr)) return done(partition);
     const refusal = refusalOf(state, leader, partition, change);
     if (refusal !== null) return refusal;
-    const minInSync = minInSyncOf(state, topic.configs, rules);
-    // A damaged leader that was the last in-sync replica must not stay eligible: it could be elected again at once.
-    const withIsr = change.isr.length === 0
-      ? forgetReplica(partition, leader, minInSync)
-      : withInSync(withoutDoubt(partition, change.matched ?? []), partition.replicas.filter((id) => change.isr.includes(id)), minInSync);
-    // Elect a new leader if the current one has removed itself from the ISR, because its log is damaged.
-    let next = electLeader(withIsr, (id) => isActive(state, id), minInSync);
-    if (change.resigns === true) next = replaceLeader(partition, (id) => isActive(state, id), minInSync);
-    const isSameIsr = isSame(partition.isr, change.isr);
-    // A replica is elected only if it was in sync before. So a leader that moves away must ask a second time.
-    if (change.endsMove === true && (isSameIsr || !partition.removing?.includes(leader))) {
-      if (mayEndMove(next, minInSync)) next = endMove(next);
-      else if (isSameIsr) return refused("INVALID_REQUEST", "Too few replicas are in sync to end the move");
-    } else if (change.electsPreferred === true && isSameIsr) next = electPreferred(next);
-    changed.add(topic, next);
-    return done(next);
+    const next = afterChange(state, leader, partition, change, minInSyncOf(state, topic.configs, rules));
+    if (next.ok) changed.add(topic, next.value);
+    return next;
   });
   return { records: changed.records(), reply };
+}
+
+/** Returns the partition after a valid change, with the election or the end of a move that follows from it. */
+function afterChange(
+  state: MetadataState,
+  leader: NodeId,
+  partition: PartitionImage,
+  change: InSyncChange,
+  minInSync: ConfiguredMinInSync,
+): Result<PartitionImage> {
+  const isRunning = (id: NodeId) => isActive(state, id);
+  const isr = partition.replicas.filter((id) => change.isr.includes(id));
+  // A damaged leader that was the last in-sync replica must not stay eligible: it could be elected again at once.
+  const withIsr = isr.length === 0
+    ? forgetReplica(partition, leader, minInSync)
+    : withInSync(withoutDoubt(partition, change.matched ?? []), isr, minInSync);
+  // Elect a new leader if the current one has removed itself from the ISR, because its log is damaged.
+  const next = change.resigns ? replaceLeader(partition, isRunning, minInSync) : electLeader(withIsr, isRunning, minInSync);
+  const isSameIsr = isSame(partition.isr, change.isr);
+  // A replica is elected only if it was in sync before. So a leader that moves away must ask a second time.
+  const mustAskAgain = !isSameIsr && partition.removing?.includes(leader);
+  if (change.endsMove && !mustAskAgain) {
+    if (mayEndMove(next, minInSync)) return done(endMove(next));
+    return isSameIsr ? refused("INVALID_REQUEST", "Too few replicas are in sync to end the move") : done(next);
+  }
+  return done(change.electsPreferred && isSameIsr ? electPreferred(next) : next);
 }
 
 const isSame = (one: readonly NodeId[], other: readonly NodeId[]): boolean =>
@@ -103,8 +116,9 @@ function refusalOf(state: MetadataState, leader: NodeId, partition: PartitionIma
   if (!change.isr.includes(leader) && change.isr.some((id) => !partition.isr.includes(id))) {
     return refused("INELIGIBLE_REPLICA", "A leader that leaves the in-sync replicas cannot add others");
   }
-  const hasLeader = change.isr.length > 0 || [...partition.isr, ...partition.elr].some((id) => id !== leader && isActive(state, id));
-  return hasLeader ? null : refused("INELIGIBLE_REPLICA", "At least one replica must be in sync");
+  if (change.isr.length > 0) return null;
+  const hasSuccessor = [...partition.isr, ...partition.elr].some((id) => id !== leader && isActive(state, id));
+  return hasSuccessor ? null : refused("INELIGIBLE_REPLICA", "At least one replica must be in sync");
 }
 
 /** Elects leaders and returns one result per partition. A partition that needs no election or has no candidate gets an error. */

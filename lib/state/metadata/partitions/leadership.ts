@@ -47,6 +47,9 @@ export function withoutDoubt({ doubtful: before, ...partition }: PartitionImage,
   return doubtful.length === 0 ? partition : { ...partition, doubtful };
 }
 
+/** Returns whether the replica is in the ISR or the ELR, and so can win a clean election. */
+export const mayBeElected = ({ isr, elr }: PartitionImage, id: NodeId): boolean => isr.includes(id) || elr.includes(id);
+
 export const isDoubtful = ({ doubtful }: PartitionImage, id: NodeId): boolean => doubtful?.includes(id) === true;
 
 /**
@@ -59,10 +62,15 @@ export const isDoubtful = ({ doubtful }: PartitionImage, id: NodeId): boolean =>
  */
 export function electLeader(partition: PartitionImage, isActive: IsActive, minInSync: ConfiguredMinInSync): PartitionImage {
   const { leader, replicas, isr, elr } = partition;
-  if (isr.some((id) => id === leader && isActive(id) && !isDoubtful(partition, id))) return partition;
-  const isCandidate = (id: NodeId) => isActive(id) && (!isDoubtful(partition, id) || isr.length + elr.length === 1);
-  const next = replicas.find((id) => isr.includes(id) && isCandidate(id)) ?? replicas.find((id) => elr.includes(id) && isCandidate(id));
-  return next === undefined && leader === -1 ? partition : withElected(partition, next ?? -1, minInSync);
+  const isReliable = (id: NodeId) => isActive(id) && !isDoubtful(partition, id);
+  if (isr.some((id) => id === leader && isReliable(id))) return partition;
+  const hasChoice = isr.length + elr.length > 1;
+  const candidates = replicas.filter(hasChoice ? isReliable : isActive);
+  const inSync = candidates.find((id) => isr.includes(id));
+  const eligible = candidates.find((id) => elr.includes(id));
+  const next = inSync ?? eligible;
+  if (next !== undefined) return withElected(partition, next, minInSync);
+  return leader === -1 ? partition : withElected(partition, -1, minInSync);
 }
 
 /** Makes a replica of the ISR or the ELR the leader. With -1, all replicas of the ISR move to the ELR. */
@@ -82,7 +90,8 @@ export function replaceLeader(partition: PartitionImage, isActive: IsActive, min
 /** Returns whether the first replica is in sync and not doubtful, but does not lead. */
 export function mayElectPreferred(partition: PartitionImage): boolean {
   const { leader, replicas: [preferred], isr } = partition;
-  return preferred !== undefined && leader !== preferred && isr.includes(preferred) && !isDoubtful(partition, preferred);
+  if (preferred === undefined || preferred === leader) return false;
+  return isr.includes(preferred) && !isDoubtful(partition, preferred);
 }
 
 /** Makes the first replica the leader if it is in sync. */

@@ -4,7 +4,7 @@
  */
 import { type ConfiguredMinInSync, effectiveMinInSync, type NodeId } from "../../../protocol/mod.ts";
 import type { MetadataImage, PartitionImage } from "../image.ts";
-import { isDoubtful, withLeader, withoutDoubt } from "./leadership.ts";
+import { isDoubtful, mayBeElected, withLeader, withoutDoubt } from "./leadership.ts";
 
 const NONE: readonly NodeId[] = [];
 
@@ -41,9 +41,7 @@ export function moveObstacle({ brokers }: Pick<MetadataImage, "brokers">, partit
 export function withTarget(partition: PartitionImage, target: readonly NodeId[]): PartitionImage {
   if (target.join() === targetReplicas(partition).join()) return partition;
   const original = originalReplicas(partition);
-  const removing = without(partition.replicas, target).filter((id) =>
-    [original, partition.isr, partition.elr].some((ids) => ids.includes(id))
-  );
+  const removing = without(partition.replicas, target).filter((id) => original.includes(id) || mayBeElected(partition, id));
   const replicas = [...target, ...removing];
   return withReplicas(partition, replicas, without(replicas, original), removing);
 }
@@ -55,7 +53,9 @@ export function mayEndMove(partition: PartitionImage, minInSync: ConfiguredMinIn
   if (isr.some((id) => isDoubtful(partition, id))) return false;
   const replicas = targetReplicas(partition);
   const inSyncBefore = Math.min(without(isr, adding).length, replicas.length);
-  return without(isr, removing).length >= Math.max(inSyncBefore, effectiveMinInSync(minInSync, { replicas, neverInSync }));
+  const inSyncAfter = without(isr, removing).length;
+  const neededForWrites = effectiveMinInSync(minInSync, { replicas, neverInSync });
+  return inSyncAfter >= Math.max(inSyncBefore, neededForWrites);
 }
 
 /**

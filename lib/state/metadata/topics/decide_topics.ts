@@ -74,11 +74,13 @@ export function deleteTopics(state: MetadataState, topics: readonly TopicKey[], 
   const rows = topics.map((key): Result<TopicImage> => {
     const byId = "topicId" in key;
     const found = topicToDelete(state, key);
-    const isGone = !found.ok || !byId && key.knownId !== undefined && found.value.topicId !== key.knownId;
+    const knownId = byId ? undefined : key.knownId;
+    const isReplaced = found.ok && knownId !== undefined && found.value.topicId !== knownId;
+    const isGone = !found.ok || isReplaced;
     if (isRetry && isGone) {
       return done({
         name: byId ? "" : key.name,
-        topicId: byId ? key.topicId : key.knownId ?? ZERO_UUID,
+        topicId: byId ? key.topicId : knownId ?? ZERO_UUID,
         internal: false,
         partitions: [],
         configs: new Map(),

@@ -77,11 +77,14 @@ export function isSignedBy(certificate: X509Certificate, issuer: X509Certificate
   }
 }
 
-export const expiryOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+export const expiryOf = ({ validTo }: X509Certificate): number => timeOf(validTo);
+
+/** Parses a time such as "Jan  1 00:00:00 2030 GMT". `Date` alone would read the year 40 as 2040. */
+const timeOf = (text: string): number => new Date(text).setUTCFullYear(Number(/(\d+) GMT$/.exec(text)?.[1]));
 
 /** Returns null if the certificate is valid at this time. */
 export function dateProblem(certificate: X509Certificate, nowMs: number, skewMs = CLOCK_SKEW_MS): string | null {
-  const [from, to] = [Date.parse(certificate.validFrom), expiryOf(certificate)];
+  const [from, to] = [timeOf(certificate.validFrom), expiryOf(certificate)];
   if (from <= nowMs + skewMs && nowMs <= to) return null;
   const problem = to < nowMs ? `expired at ${new Date(to).toISOString()}` : `is not valid before ${new Date(from).toISOString()}`;
   return `the certificate "${subjectOf(certificate.raw)}" ${problem}`;

@@ -7,6 +7,8 @@ export interface Element {
   readonly encoded: Uint8Array;
 }
 
+const CONSTRUCTED = 0x20;
+
 /** Returns the element that starts at `start`. @throws {Error} if it is incomplete. */
 export function elementAt(bytes: Uint8Array, start = 0): Element {
   const first = bytes[start + 1] ?? 0;
@@ -21,6 +23,20 @@ export function childrenOf({ content }: Element): Element[] {
   const children: Element[] = [];
   for (let at = 0; at < content.length; at += children.at(-1)!.encoded.length) children.push(elementAt(content, at));
   return children;
+}
+
+/** Returns the tags on the way to each innermost element, in hexadecimal: "30 06" for an identifier in a sequence. */
+export function tagPathsOf(element: Element): string[] {
+  const tag = element.tag.toString(16).padStart(2, "0");
+  const children = element.tag & CONSTRUCTED ? childrenOf(element) : [];
+  return children.length === 0 ? [tag] : children.flatMap(tagPathsOf).map((path) => `${tag} ${path}`);
+}
+
+/** Returns the first 8 bits of a bit string. @throws {Error} if it is invalid. */
+export function firstBitsOf({ content }: Element): number {
+  const [unusedCount = 8, bits = 0] = content;
+  if (unusedCount > 7) throw new Error("the DER encoding is invalid");
+  return content.length === 2 ? bits & (0xff << unusedCount) : bits;
 }
 
 /** Returns an integer that is not negative. */

@@ -70,15 +70,17 @@ export function extensionsOf(certificate: Uint8Array): readonly Extension[] {
   }));
 }
 
-/** Without extensions, `openssl x509 -req` writes version 1 before OpenSSL 3.2. Returns false also if the bytes are not in DER format. */
-export function isVersion3(certificate: Uint8Array): boolean {
+/** Without extensions, `openssl x509 -req` writes version 1 before OpenSSL 3.2. Returns null if the bytes are not in DER format. */
+export function versionOf(certificate: Uint8Array): number | null {
   try {
     const { tag, content } = elementAt(elementAt(elementAt(certificate).content).content);
-    return tag === TAGS.version && integerOf(elementAt(content)) === 2;
+    return tag === TAGS.version ? integerOf(elementAt(content)) + 1 : 1;
   } catch {
-    return false;
+    return null;
   }
 }
+
+export const isVersion3 = (certificate: Uint8Array): boolean => versionOf(certificate) === 3;
 
 /** Returns the host names, URIs and IP addresses of the subjectAltName extension, without a prefix for their type. */
 export function altNamesOf(certificate: Uint8Array): readonly string[] {

@@ -4,8 +4,8 @@
  */
 import { X509Certificate } from "node:crypto";
 import { dateProblem, isSignedBy } from "./chain.ts";
-import { childrenOf, type Element, elementAt, integerOf, oidOf } from "./der.ts";
-import { extensionsOf, isVersion3, subjectOf } from "./subject.ts";
+import { childrenOf, type Element, elementAt, firstBitsOf, integerOf, oidOf, tagPathsOf } from "./der.ts";
+import { type Extension, extensionsOf, subjectOf, versionOf } from "./subject.ts";
 
 /** Number of certificates of the other end that are read. */
 export const CHAIN_LENGTH_MAX = 6;
@@ -15,6 +15,11 @@ const [KEY_USAGE, BASIC_CONSTRAINTS, EXTENDED_USAGE, NETSCAPE_TYPE] = ["2.5.29.1
 const UNDERSTOOD = [KEY_USAGE, BASIC_CONSTRAINTS, EXTENDED_USAGE, NETSCAPE_TYPE, "2.5.29.17", "2.5.29.32"];
 /** Extensions that OpenSSL or BoringSSL follow even if they are not critical: constraints of names, policies, addresses and proxies. */
 const CONSTRAINTS = ["2.5.29.30", "2.5.29.36", "1.3.6.1.5.5.7.1.7", "1.3.6.1.5.5.7.1.8", "1.3.6.1.5.5.7.1.14"];
+/** The tags in extensions that OpenSSL decodes, and BoringSSL does not. The second lists where revocations are published. */
+const TAG_PATHS: Readonly<Record<string, RegExp>> = {
+  [NETSCAPE_TYPE]: /^03$/,
+  "2.5.29.31": /^30 30 (?:a0 a0 (?:8[1267]|a4 .+)|a0 a1 .+|81|a2 .+)$/,
+};
 /** The extended key usage of each role, and the bits of which the key usage and Netscape's type need one. */
 const ROLES = {
   client: { purpose: "1.3.6.1.5.5.7.3.2", usage: 0x80, netscapeType: 0x80 },
@@ -102,27 +107,32 @@ function pathTo(authority: X509Certificate, chain: readonly X509Certificate[]): 
 function problemOf(certificate: X509Certificate, depth: number, pathLength: number, role: Role, nowMs: number): string | undefined {
   const extensions = extensionsOf(certificate.raw);
   const valueOf = (oid: string) => extensions.filter((one) => one.oid === oid).map(({ value }) => elementAt(value))[0];
-  const allows = (oid: string, bits: number) => valueOf(oid) === undefined || ((valueOf(oid)!.content[1] ?? 0) & bits) !== 0;
+  const allows = (oid: string, bits: number) => valueOf(oid) === undefined || (firstBitsOf(valueOf(oid)!) & bits) !== 0;
   const { purpose, usage, netscapeType } = ROLES[role];
   const [purposes, constraints] = [EXTENDED_USAGE, BASIC_CONSTRAINTS].map(valueOf).map((value) => value && childrenOf(value));
   const unknown = extensions.find(({ oid, isCritical }) => isCritical ? !UNDERSTOOD.includes(oid) : CONSTRAINTS.includes(oid));
   const isTrusted = depth === pathLength - 1;
   // A root of version 1 has no extensions that could mark it as an authority.
-  const isOldRoot = isTrusted && !isVersion3(certificate.raw) && certificate.subject === certificate.issuer;
+  const isOldRoot = isTrusted && versionOf(certificate.raw) === 1 && certificate.subject === certificate.issuer;
   const isAuthority = isOldRoot || (constraints?.[0]?.tag === TAGS.boolean && integerOf(constraints[0]) !== 0);
   const intermediatesMax = constraints?.filter(({ tag }) => tag === TAGS.integer).map(integerOf)[0] ?? Infinity;
   const rules: readonly (readonly [isMet: boolean, problem: string])[] = [
     [new Set(extensions.map(({ oid }) => oid)).size === extensions.length, "has an extension twice"],
+    [extensions.every(isWellFormed), "has a malformed extension"],
     [unknown === undefined, `has the extension ${unknown?.oid}, which is not supported for authorities with the same name`],
     [hasStrongKey(certificate), "has a weak key"],
     [isTrusted || hasStrongSignature(certificate), "has a weak signature"],
     [purposes?.map(oidOf).includes(purpose) ?? true, `is not for a TLS ${role}`],
-    [depth > 0 || (allows(KEY_USAGE, usage) && allows(NETSCAPE_TYPE, netscapeType)), `is not for a TLS ${role}`],
+    [(allows(NETSCAPE_TYPE, netscapeType) && allows(KEY_USAGE, usage)) || depth > 0, `is not for a TLS ${role}`],
     [depth === 0 || (isAuthority && allows(KEY_USAGE, SIGNS_CERTIFICATES)), "is not an authority"],
     [depth - 1 <= intermediatesMax, "does not allow so many intermediate authorities"],
   ];
   const broken = rules.find(([isMet]) => !isMet);
   return dateProblem(certificate, nowMs, 0) ?? (broken && `the certificate "${subjectOf(certificate.raw)}" ${broken[1]}`);
+}
+
+function isWellFormed({ oid, value }: Extension): boolean {
+  return !(oid in TAG_PATHS) || tagPathsOf(elementAt(value)).every((path) => TAG_PATHS[oid]!.test(path));
 }
 
 function hasStrongKey({ publicKey: { asymmetricKeyType: type, asymmetricKeyDetails: details } }: X509Certificate): boolean {

@@ -57,6 +57,10 @@ export async function runCommand(targets: readonly Target[], script: string, arg
   if (!values.json) console.log(`seed ${seed}`);
   let found = 0;
   for (const target of chosen) {
+    if (target.skipReason !== undefined) {
+      console.error(`Skipped ${target.name}: ${target.skipReason}`);
+      continue;
+    }
     const report = await runWatched(script, target, { seed, inputs, seconds }, limits, stop.signal);
     if (report === null) break;
     if (report.finding !== null) found++;

@@ -10,6 +10,10 @@ import { TARGETS } from "./targets/mod.ts";
 const SEED = 1;
 
 for (const target of TARGETS) {
+  if (target.skipReason !== undefined) {
+    test.skip(`${target.name}: ${target.skipReason}`, () => {});
+    continue;
+  }
   describe(target.name, () => {
     beforeAll(() => target.open?.());
     afterAll(() => target.close?.());

@@ -13,6 +13,8 @@ export interface Target {
   readonly inputsInTest: number;
   /** Maximum memory per input. Default 64 MiB. Checked only in separate processes. */
   readonly memoryBytesMax?: number;
+  /** Set if the target cannot run on this machine. */
+  readonly skipReason?: string;
   /** Generates an input from random values only. */
   generate(draws: Draws): Input;
   /** Checks one input. @throws on a failure. Returns a promise only if necessary, because promises are slow. */

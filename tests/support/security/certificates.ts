@@ -95,10 +95,10 @@ export const derOf = (pem: string): Buffer => Buffer.from(pem.replace(/-----[^-]
 const newKeys = () => generateKeyPairSync("ec", { namedCurve: "P-256" });
 const pemOf = (key: KeyObject): string => String(key.export({ format: "pem", type: "pkcs8" }));
 const hex = (text: string): Buffer => Buffer.from(text, "hex");
-const extension = (oid: string, value: string): Buffer =>
+export const extension = (oid: string, value: string): Buffer =>
   der(0x30, der(6, hex(oid)), ...value.startsWith("!") ? [der(1, hex("ff"))] : [], der(4, hex(value.replace("!", ""))));
 
-function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
+export function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   const content = Buffer.concat(parts);
   const { length } = content;
   const prefix = length < 128 ? [length] : length < 256 ? [0x81, length] : [0x82, length >> 8, length & 255];

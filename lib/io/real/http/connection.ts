@@ -184,8 +184,8 @@ export class HttpConnection implements SocketHandler {
     const limit = bytesMax + delimiter.length;
     for (;; await this.#nextInput()) {
       const at = this.#input.subarray(0, limit).indexOf(delimiter);
+      refuseEndless(this.#input.subarray(0, at < 0 ? limit : at));
       if (at >= 0) return this.#take(at + delimiter.length).toString("latin1", 0, at);
-      refuseEndless(this.#input.subarray(0, limit));
       if (this.#input.length >= limit) throw tooLarge();
     }
   }

@@ -14,6 +14,8 @@ const DEFAULT_HOST = "localhost";
 
 const REQUEST_LINE = /^([A-Z]{1,20}) (?:https?:\/\/([^/ ]+))?(\/[!-~\x80-\xff]*) HTTP\/1\.([01])$/;
 const HEADER_LINE = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)$/;
+/** A proxy could take the line end after an unclosed quote for a part of the extension. */
+const CHUNK_LINE = /^([\da-f]{1,16})(?:;[\w!#$%&'*+.^`|~-]+(?:=[\w!#$%&'*+.^`|~-]+|="[\t !#-[\]-~]*")?)*$/i;
 const HOST = /^(?:[\w.~-]+|\[[\da-f:.]+\])(?::\d*)?$/i;
 /** The Fetch API cannot represent these. */
 const FORBIDDEN_METHODS = ["CONNECT", "TRACE", "TRACK"];
@@ -87,7 +89,7 @@ function bodyBytesOf(headers: Headers, isHttp10: boolean): number | "chunked" {
 
 /** Returns the size in the line that starts a chunk. @throws {BadRequest} */
 export function parseChunkSize(line: string): number {
-  const [, digits] = /^([\da-f]{1,16})(?:;[\t -~]*)?$/i.exec(line) ?? [];
+  const [, digits] = CHUNK_LINE.exec(line) ?? [];
   if (digits === undefined) throw new BadRequest(400, "A chunk of the body has no valid size");
   return parseInt(digits, 16);
 }

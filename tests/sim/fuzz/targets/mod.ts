@@ -1,11 +1,13 @@
 /** All targets, in the order in which they run. */
 import type { Target } from "../target.ts";
 import { batches } from "./batches.ts";
+import { chains } from "./chains.ts";
 import { codecs } from "./codecs.ts";
 import { commands } from "./commands.ts";
 import { connections } from "./connections.ts";
 import { files } from "./files.ts";
 import { http } from "./http.ts";
+import { httpBytes } from "./http_bytes.ts";
 import { logins } from "./logins.ts";
 import { logs } from "./logs.ts";
 import { messages } from "./messages.ts";
@@ -30,4 +32,6 @@ export const TARGETS: readonly Target[] = [
   connections,
   logins,
   http,
+  httpBytes,
+  chains,
 ];

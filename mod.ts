@@ -23,3 +23,5 @@ export type { RecordsOptions, SeenRecord } from "./lib/embed/records.ts";
 export type { FixtureAcl, SecurityOptions } from "./lib/embed/security.ts";
 export type { FixtureTopic, StartTopic } from "./lib/embed/topics.ts";
 export { SettingsRefused } from "./lib/node/mod.ts";
+export { DataDirectoryRefused } from "./lib/storage/errors.ts";
+export { IoFailed } from "./lib/io/errors.ts";

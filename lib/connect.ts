@@ -32,6 +32,20 @@ import type { Deadline, Io } from "./io/mod.ts";
 import { createClientIo } from "./io/real/mod.ts";
 
 export type Producer = ProducerApi;
+/**
+ * Writes records to topics. It batches them, retries after errors, and writes each record once.
+ *
+ * ```ts
+ * import { Producer } from "barnabas";
+ *
+ * await using producer = await Producer.connect({ bootstrapServers: "127.0.0.1:9092" });
+ * const { offset } = await producer.send({ topic: "orders", key: "42", value: "paid" });
+ * console.log(offset); // → 1
+ * ```
+ *
+ * Calls fail with a `KafkaError`, whose `error` is Kafka's name for the cause. With `isOutcomeUnknown`, the record may have been written.
+ * With `isFenced`, another producer has taken over the `transactionalId`: close this one.
+ */
 export const Producer = {
   /**
    * Creates a producer, and resolves when a broker has answered.
@@ -47,6 +61,23 @@ export const Producer = {
 };
 
 export type Consumer = ConsumerApi;
+/**
+ * Reads records from topics, alone or as a member of a group that divides the partitions and stores its offsets.
+ *
+ * ```ts
+ * import { Consumer } from "barnabas";
+ *
+ * await using consumer = await Consumer.connect({ bootstrapServers: "127.0.0.1:9092", groupId: "billing", autoOffsetReset: "earliest" });
+ * consumer.subscribe(["orders"]);
+ * for await (const record of consumer) {
+ *   console.log(new TextDecoder().decode(record.value!)); // → placed
+ *   break;
+ * }
+ * ```
+ *
+ * The consumer retries after network errors and changes of leaders. Other failures throw a `KafkaError`, whose `error` is Kafka's name for
+ * the cause, such as `TOPIC_AUTHORIZATION_FAILED`.
+ */
 export const Consumer = {
   /**
    * Creates a consumer, and resolves when a broker has answered. Call `subscribe` or `assign` before the first read.
@@ -76,6 +107,25 @@ export const ShareConsumer = {
 };
 
 export type Worker = WorkerApi;
+/**
+ * Runs the records of a queue (a share group) as jobs: in parallel, in any order, and at least once.
+ *
+ * ```ts
+ * import { Producer, Worker } from "barnabas";
+ *
+ * const bootstrapServers = "127.0.0.1:9092";
+ * const { promise, resolve } = Promise.withResolvers<string>();
+ * await using worker = await Worker.start({ bootstrapServers, groupId: "mailers", topics: ["emails"] }, (job) => {
+ *   resolve(new TextDecoder().decode(job.value!));
+ * });
+ * await using producer = await Producer.connect({ bootstrapServers });
+ * await producer.send({ topic: "emails", value: "ada@example.com" });
+ * console.log(await promise); // → ada@example.com
+ * ```
+ *
+ * A job is done when the handler returns, and is delivered again if the handler throws. `start` throws a `KafkaError`. Later errors go to
+ * the option `onError`, which prints them by default.
+ */
 export const Worker = {
   /**
    * Starts a worker that calls `handler` for the records of a share group. Resolves when the group has assigned partitions to it.
@@ -94,6 +144,21 @@ const printError: WorkerOptions["onError"] & object = (error, job) =>
 const realIo = (): Io => createClientIo({ onFatal: (_code, why) => invariant(false, why) });
 
 export type Admin = AdminApi;
+/**
+ * Manages the topics, groups, settings and permissions of a cluster.
+ *
+ * ```ts
+ * import { Admin } from "barnabas";
+ *
+ * await using admin = await Admin.connect({ bootstrapServers: "127.0.0.1:9092" });
+ * const results = await admin.createTopics([{ name: "orders", partitions: 3 }]);
+ * const result = results.get("orders")!;
+ * console.log(result.ok ? "created" : result.error.error); // → TOPIC_ALREADY_EXISTS
+ * ```
+ *
+ * A call for several items returns a result for each: `{ ok: true, value }`, or `{ ok: false, error }` with a `KafkaError`. Other calls, and
+ * calls with invalid arguments, throw a `KafkaError`.
+ */
 export const Admin = {
   /**
    * Creates an admin client, and resolves when a broker has answered.

@@ -34,6 +34,20 @@ const OPTIONS = input.object<BrokerOptions>(BROKER_FIELDS, BROKER_ADVICE);
 
 const logFailedStop = (cause: unknown) => logOf("node")("error", "Cannot stop gracefully", { cause: String(cause) });
 
+/**
+ * A Kafka-compatible broker in this process, for tests and applications. Any Kafka client can connect to `bootstrapServers`.
+ *
+ * ```ts
+ * import { Broker } from "barnabas";
+ *
+ * await using broker = await Broker.start({ storage: "memory", topics: ["orders"] });
+ * await broker.produce("orders", ["placed", "paid"]);
+ * console.log((await broker.records("orders")).length); // → 2
+ * ```
+ *
+ * `start` throws `SettingsRefused`, `DataDirectoryRefused` or `IoFailed`. The other methods throw `RequestRefused` for invalid arguments and
+ * unknown topics. A method that waits throws a `WaitTimeoutError` after `timeoutMs` (default: 5,000).
+ */
 export class Broker extends EmbeddedKafka implements AsyncDisposable {
   readonly #node: RunningNode;
   readonly #nodes: Nodes;

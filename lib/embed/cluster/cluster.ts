@@ -77,8 +77,21 @@ const textOf = ({ host, port }: Address): string => `${host}:${port}`;
 const WITHOUT_NODE = { onFatal: (_: number, why: string) => broken(`only a node reports a fatal error: ${why}`) };
 
 /**
- * Several nodes in this process. Each method that waits takes `timeoutMs` (default: 15,000), and then throws a `WaitTimeoutError` that says
- * what is missing. Invalid arguments and unknown topics throw `RequestRefused`.
+ * Several nodes in this process, for tests of failures.
+ *
+ * ```ts
+ * import { Cluster } from "barnabas";
+ *
+ * await using cluster = await Cluster.start({ nodes: 3, topics: ["orders"] });
+ * await cluster.produce("orders", ["before"]);
+ * const leader = await cluster.leader("orders", 0);
+ * await leader.kill();
+ * await cluster.produce("orders", ["after"]);
+ * console.log((await cluster.records("orders")).length); // → 2
+ * ```
+ *
+ * `start` throws `SettingsRefused` or `DataDirectoryRefused`. Each method that waits takes `timeoutMs` (default: 15,000), and then throws a
+ * `WaitTimeoutError` that says what is missing. Invalid arguments and unknown topics throw `RequestRefused`.
  */
 export class Cluster extends EmbeddedKafka implements AsyncDisposable {
   readonly #nodes: Nodes;

@@ -15,6 +15,7 @@ export const COPIED_PACKAGES: Readonly<Record<string, string>> = {
   "@aws-sdk/credential-provider-node": "would install 22 packages with 16 MB",
   "@marcbachmann/cel-js": "has only ES modules, which the CommonJS file cannot load in Jest",
   "cborg": "has only ES modules, which the CommonJS file cannot load in Jest",
+  "deno-std": "is imported as `@std/…`, which only this project resolves, and has only ES modules",
   "node-forge": "requires built-in modules, which fails in a bundle of ES modules",
   "prom-client": "requires built-in modules, which fails in a bundle of ES modules",
   "re2js": "is loaded with a `require` that bundlers do not see",
@@ -27,7 +28,7 @@ export async function bundlePackage(directory: string, externals: readonly strin
   const options = {
     target: "node",
     external: externals.flatMap((name) => [name, `${name}/*`]),
-    plugins: [await bundledConsole(), withoutUnusedParts, await adaptedSources()],
+    plugins: [await bundledConsole(), withoutUnusedParts, adaptedSources],
   } satisfies Partial<Bun.BuildConfig>;
   const entrypoints = ["mod.ts", "client.ts", "main.ts"].map((name) => join(root, name));
   const { outputs, metafile } = await Bun.build({ ...options, entrypoints, outdir: directory, splitting: true, metafile: true });
@@ -50,17 +51,12 @@ export async function bundlePackage(directory: string, externals: readonly strin
   await writeFile(join(outdir, "client.js"), names.map((name) => `exports.${name} = require("./mod.js").${name};\n`).join(""));
 }
 
-async function adaptedSources(): Promise<BunPlugin> {
-  const paths = JSON.parse(await readFile(join(root, "deno.json"), "utf8")).imports as Readonly<Record<string, string>>;
-  return {
-    name: "package",
-    setup(build) {
-      // Outside of this project, `@std/cli/parse-args` is `deno-std/cli/parse_args.js`.
-      build.onResolve({ filter: /^@std\// }, ({ path }) => ({ path: paths[path]!.replace(/^npm:(deno-std)@[^/]+/, "$1"), external: true }));
-      build.onLoad({ filter: /\.ts$/ }, async ({ path }) => ({ loader: "ts", contents: adapted(path, await readFile(path, "utf8")) }));
-    },
-  };
-}
+const adaptedSources: BunPlugin = {
+  name: "package",
+  setup(build) {
+    build.onLoad({ filter: /\.ts$/ }, async ({ path }) => ({ loader: "ts", contents: adapted(path, await readFile(path, "utf8")) }));
+  },
+};
 
 function adapted(path: string, text: string): string {
   if (!path.startsWith(join(root, "lib/"))) {

@@ -62,6 +62,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       "node:*": "the machine",
       "bun:*": "the machine",
       "node-forge": "decrypts PKCS#12 stores and PKCS#8 keys, and encodes certificates",
+      "@std/streams/*": "limits and collects streams",
       "aws4fetch": "signs requests to S3",
       "@aws-sdk/credential-provider-node": "finds the credentials of profiles and roles",
       "core-js/*": "functions that Node.js lacks",
@@ -298,7 +299,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       sim: "`sim` runs the simulator",
     },
     types: { admin: "responses of the HTTP API" },
-    packages: { "@std/cli/*": "parses flags" },
+    packages: { "@std/cli/*": "parses flags", "@std/async/pool": "limits parallel requests" },
   },
   sim: {
     imports: {
@@ -393,6 +394,7 @@ const INTERFACES =
 const OTHER_ENTRY_POINTS: Readonly<Record<string, string>> = {
   "lib/io/real/process.ts": "arguments, exit and memory of the process; only for entry points",
   "lib/io/real/console_page.ts": "the page of the web console; loaded on first use",
+  "lib/io/real/read_whole.ts": "needs web streams; loaded on first use",
   "lib/io/real/microtasks.ts": "runs promise continuations; only for the simulator",
   "lib/bucket/feature.ts": "a node without a bucket loads only this",
   "lib/registry/http/app.ts": "the listener of the registry; loaded without the routes of /v1",

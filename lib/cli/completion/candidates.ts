@@ -2,6 +2,7 @@
  * Finds completions for the last word of a command line. Uses the command declarations, and the names of topics, groups and transactions
  * from the cluster.
  */
+import { parseArgs } from "@std/cli/parse-args";
 import { brokerSettings, topicSettings } from "../../config/mod.ts";
 import type { AdminApi } from "../../client/mod.ts";
 import { loadClientConfig } from "../framework/client_config.ts";
@@ -16,7 +17,7 @@ import {
   flagsOf,
   isGroup,
 } from "../framework/declare.ts";
-import { flagName } from "../framework/parse.ts";
+import { parseOptionsOf } from "../framework/parse.ts";
 import { RegistryClient } from "../schema/registry_client.ts";
 
 export interface Candidates {
@@ -64,6 +65,9 @@ async function ofCommand(context: Context, command: Command, words: readonly str
   return argument?.completes === undefined ? NONE : await ofKind(ask, argument.completes, argument.help, "");
 }
 
+/** Stands for the word being completed. No real argument can contain this character. */
+const CURSOR = "\0";
+
 interface Walked {
   /** The flag that expects the next word as its value, or null. */
   readonly waiting: string | null;
@@ -78,21 +82,16 @@ interface Walked {
  * value.
  */
 function walked(flags: Flags, words: readonly string[]): Walked {
-  const byShort = new Map(Object.entries(flags).flatMap(([name, { short }]) => short === undefined ? [] : [[short, name] as const]));
-  const given = new Map<string, string>();
-  let positionals = 0;
-  for (let at = 0; at < words.length; at++) {
-    const word = words[at]!;
-    if (word === "--") return { waiting: null, given, positionals: positionals + words.length - at - 1, isRest: true };
-    const name = word.startsWith("--") ? flagName(word.slice(2).split("=")[0]!) : word.length === 2 ? byShort.get(word[1]!) : undefined;
-    if (!/^-\D/.test(word)) positionals++;
-    if (name === undefined || !Object.hasOwn(flags, name)) continue;
-    if (flags[name]!.type === "boolean") given.set(name, "");
-    else if (word.startsWith("--") && word.includes("=")) given.set(name, word.slice(word.indexOf("=") + 1));
-    else if (at + 1 === words.length) return { waiting: name, given, positionals, isRest: false };
-    else given.set(name, words[++at]!);
-  }
-  return { waiting: null, given, positionals, isRest: false };
+  // `parseArgs` would take a negative number for flags.
+  const unsigned = words.map((word) => word.replace(/^-(?=\d)/, ""));
+  const parsed = parseArgs([...unsigned, CURSOR], { ...parseOptionsOf(flags), collect: [] });
+  const names = Object.keys(flags).filter((name) => parsed[name] !== undefined && parsed[name] !== false);
+  return {
+    waiting: names.find((name) => parsed[name] === CURSOR) ?? null,
+    given: new Map(names.filter((name) => parsed[name] !== CURSOR).map((name) => [name, String(parsed[name])])),
+    positionals: parsed._.filter((word) => word !== CURSOR).length,
+    isRest: words.includes("--"),
+  };
 }
 
 function argumentAt(all: readonly Argument[], index: number): Argument | undefined {

@@ -1,5 +1,5 @@
 /** Parses a command line according to the command's declaration. Suggests the closest name for an unknown flag. */
-import { parseArgs } from "@std/cli/parse-args";
+import { parseArgs, type ParseOptions } from "@std/cli/parse-args";
 import { suggestion } from "../../base/mod.ts";
 import { type Command, type CommandValues, type Flag, type Flags, flagsOf } from "./declare.ts";
 import { UsageError } from "./exit.ts";
@@ -10,7 +10,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** Names that Kafka's tools have for the same flags. */
 const ALIASES: ReadonlyMap<string, string> = new Map([["bootstrap-server", "bootstrap"], ["bootstrap-servers", "bootstrap"]]);
 
-export const flagName = (written: string): string => ALIASES.get(written) ?? written;
+const flagName = (written: string): string => ALIASES.get(written) ?? written;
 
 /** Flags of other commands and tools that `suggestion` cannot translate, each with the flag to suggest and its value, if it needs one. */
 const SYNONYMS: ReadonlyMap<string, string> = new Map([
@@ -27,19 +27,27 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 export function parseCommand(command: Command, words: readonly string[], env: Environment): CommandValues {
   const flags = flagsOf(command);
   const { options, rest } = spelledOut(command, flags, words);
-  const given = parseArgs(options as string[], {
-    string: Object.keys(flags).filter((name) => flags[name]!.type !== "boolean"),
-    boolean: Object.keys(flags).filter((name) => flags[name]!.type === "boolean"),
-    collect: Object.keys(flags).filter((name) => flags[name]!.type === "list"),
-  }) as Readonly<Record<string, unknown>>;
+  const given = parseArgs(options, parseOptionsOf(flags));
   const values = Object.fromEntries(Object.entries(flags).map(([name, flag]) => [name, valueOf(name, flag, given[name], env)]));
   if (values["help"] === true) return { flags: values, args: {} };
   return { flags: values, args: argumentsOf(command, rest) };
 }
 
+/** Describes the flags for `parseArgs`. */
+export function parseOptionsOf(flags: Flags): ParseOptions {
+  const names = Object.keys(flags);
+  const aliasesOf = (name: string) => [...flags[name]!.short ?? "", ...ALIASES.keys().filter((alias) => flagName(alias) === name)];
+  return {
+    string: names.filter((name) => flags[name]!.type !== "boolean"),
+    boolean: names.filter((name) => flags[name]!.type === "boolean"),
+    collect: names.filter((name) => flags[name]!.type === "list"),
+    alias: Object.fromEntries(names.map((name) => [name, aliasesOf(name)])),
+  };
+}
+
 /**
- * Separates flags from positional arguments, and normalizes the flags to `--name=value`. A flag's value may begin with a dash, as in
- * `--from -10`.
+ * Separates flags from positional arguments, and normalizes the flags to `--name=value`. `parseArgs` alone reports no errors, and misreads
+ * `--from -10` and `-torders` (decision 101).
  */
 function spelledOut(
   command: Command,

@@ -162,14 +162,8 @@ async function* linesOf(source: AsyncIterable<Uint8Array>, name: string): AsyncI
 }
 
 export async function whole(source: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of source) {
-    chunks.push(chunk.slice());
-    bytes += chunk.length;
-    if (bytes > RECORD_BYTES_MAX) throw tooLarge(name, "record");
-  }
-  return joined(chunks);
+  const { readWhole } = await import("../../io/real/read_whole.ts");
+  return await readWhole(source, RECORD_BYTES_MAX, () => tooLarge(name, "record"));
 }
 
 function tooLarge(name: string, what: string): CommandFailed {

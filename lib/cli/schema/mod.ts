@@ -1,4 +1,5 @@
 /** `barnabas schema`: the subjects, versions and settings of a schema registry. */
+import { pooledMap } from "@std/async/pool";
 import type { Schema, SchemaType } from "../../formats/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command, type CommandGroup, type FlagValues } from "../framework/declare.ts";
@@ -44,10 +45,8 @@ const list = command({
       ? (await registry.subjects(deleted)).map((name) => () => latestOf(name))
       : (await versionsOf(subject)).map((version) => () => registry.version(subject, version, deleted));
     const deletedMeanwhile = nullFor(RegistryCode.unknownSubject, RegistryCode.unknownVersion);
-    const found: (SubjectVersion | null)[] = [];
-    while (lookups.length > 0) {
-      found.push(...await Promise.all(lookups.splice(0, PARALLEL_REQUESTS).map((lookUp) => lookUp().catch(deletedMeanwhile))));
-    }
+    const pool = pooledMap(PARALLEL_REQUESTS, lookups, (lookUp) => lookUp().catch(deletedMeanwhile));
+    const found = await Array.fromAsync(pool).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
     const rows = found.filter((one) => one !== null).map(({ subject, version, id, schemaType }) => ({ subject, version, id, schemaType }));
     const columns = [{ title: "SUBJECT" }, { title: "VERSION", align: "right" }, { title: "ID", align: "right" }, {
       title: "TYPE",

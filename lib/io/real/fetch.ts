@@ -2,6 +2,7 @@
 import { open } from "node:fs/promises";
 import type { Deadline, Deadlines } from "../deadline.ts";
 import { DeadlineExceeded, IoFailed } from "../errors.ts";
+import { readWhole } from "./read_whole.ts";
 
 const RESPONSE_BYTES_MAX = 1024 * 1024;
 
@@ -30,13 +31,6 @@ async function readFile(url: URL): Promise<Response> {
   return new Response(await readAll((await open(url)).createReadStream()));
 }
 
-async function readAll(stream: AsyncIterable<Uint8Array>): Promise<Uint8Array<ArrayBuffer>> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of stream) {
-    bytes += chunk.length;
-    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`the response has more than ${RESPONSE_BYTES_MAX} bytes`);
-    chunks.push(chunk);
-  }
-  return new Uint8Array(Buffer.concat(chunks));
+function readAll(stream: AsyncIterable<Uint8Array>): Promise<Uint8Array<ArrayBuffer>> {
+  return readWhole(stream, RESPONSE_BYTES_MAX, () => new Error(`the response has more than ${RESPONSE_BYTES_MAX} bytes`));
 }

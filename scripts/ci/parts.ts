@@ -42,6 +42,9 @@ const FIRST: readonly Part[] = [
   tests("quick", "unit tests, rules for the repository, smoke tests", "npm test", 8),
   tests("system", "clusters, commands and pages, from the source code", "bun scripts/test.ts ./tests/system", 15),
   tests("sim", "seeds, saved scripts, planted bugs, fuzzer", "bun scripts/test.ts ./tests/sim", 15),
+  tests("chains", "the check of certificate chains, against OpenSSL", "bun test ./tests/sim/fuzz/chains_compat.ts", 2, {
+    tools: ["openssl"],
+  }),
 ];
 
 /** The brokers of these parts mostly wait, and a build leaves processor time too. */

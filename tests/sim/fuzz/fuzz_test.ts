@@ -1,38 +1,14 @@
 /** Runs a fixed number of inputs for every target, and all inputs of past findings. For new random inputs: `bun tests/sim/fuzz/run.ts`. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { basename } from "node:path";
-import { corpusOf, readInput } from "./corpus.ts";
+import { describe, expect, test } from "bun:test";
 import { fuzz, inputOf } from "./engine.ts";
 import { shrink } from "./shrink.ts";
 import { type Input, must, type Target } from "./target.ts";
+import { chains } from "./targets/chains.ts";
 import { TARGETS } from "./targets/mod.ts";
+import { testTarget } from "./test_target.ts";
 
-const SEED = 1;
-
-for (const target of TARGETS) {
-  if (target.skipReason !== undefined) {
-    test.skip(`${target.name}: ${target.skipReason}`, () => {});
-    continue;
-  }
-  describe(target.name, () => {
-    beforeAll(() => target.open?.());
-    afterAll(() => target.close?.());
-
-    for (const path of corpusOf(target.name)) {
-      test(`handles ${basename(path)}, a past finding`, async () => {
-        await target.check(readInput(path));
-      }, 60_000);
-    }
-
-    test(`handles ${target.inputsInTest} inputs`, async () => {
-      const { inputs, finding } = await fuzz(target, { seed: SEED, count: target.inputsInTest });
-      if (finding !== null) {
-        throw new Error(`Input ${finding.index} of seed ${SEED}: ${Bun.inspect(finding.input)}`, { cause: finding.failure });
-      }
-      expect(inputs).toBe(target.inputsInTest);
-    }, 60_000);
-  });
-}
+// `chains_compat.ts` runs the target that needs OpenSSL.
+for (const target of TARGETS.filter((one) => one !== chains)) describe(target.name, () => testTarget(target));
 
 describe("fuzz()", () => {
   /** Fails for every input that contains a 7. */

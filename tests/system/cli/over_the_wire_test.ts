@@ -196,6 +196,8 @@ describe("completion", () => {
     expect(await completed("topic", "create", "x", "--config=retention.m")).toEqual(["--config=retention.ms", ""]);
     expect(await completed("serve", "--log-level", "")).toEqual(["debug", "info", "warn", "error", ""]);
     expect(await completed("serve", "--config", "")).toEqual([":files", ""]);
+    expect(await completed("consume", "--from", "-10", "or")).toEqual(["orders", ""]);
+    expect(await completed("topic", "describe", "--bootstrap-server", "127.0.0.1:1", "or")).toEqual([""]);
     expect(await completed("completion", "f")).toEqual(["fish", ""]);
     expect(await completed("topic", "describe", "-b", "127.0.0.1:1", "or")).toEqual([""]);
   });

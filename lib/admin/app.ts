@@ -2,6 +2,7 @@
  * The HTTP application: the console, health, metrics and version. The `/v1` API is loaded when its first request arrives, because its schemas are large
  * and many nodes never use them.
  */
+import { Lazy } from "@std/async/lazy";
 import { Hono } from "hono";
 import { stopIfBroken } from "../io/mod.ts";
 import { VERSION } from "../version.ts";
@@ -47,11 +48,8 @@ export function adminApp(needs: AdminContext): Hono {
     !/^\/(?:v1\/?)?$/.test(path)
   ).sort();
 
-  let v1: Promise<App> | null = null;
-  app.all("/v1/*", async ({ req, env }) => {
-    v1 ??= import("./v1/app.ts").then(({ v1App }) => v1App(needs));
-    return (await v1).fetch(req.raw, env as RequestEnv);
-  });
+  const v1 = new Lazy(async () => (await import("./v1/app.ts")).v1App(needs));
+  app.all("/v1/*", async ({ req, env }) => (await v1.get()).fetch(req.raw, env as RequestEnv));
   app.notFound(({ req: { method, path } }) => {
     if (!paths.includes(path)) return problem("not-found", `There is no "${path}": there are ${paths.join(", ")}`);
     return problem("method-not-allowed", `"${path}" does not support ${method}: use GET`, { headers: { Allow: "GET, HEAD" } });

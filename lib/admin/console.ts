@@ -1,6 +1,6 @@
 /** Serves the web console. It is one static page without data, so it needs no login (docs/decisions/52_console.md). */
+import { Lazy } from "@std/async/lazy";
 import type { AdminContext } from "./context.ts";
-import type { ConsolePage } from "../io/real/console_page.ts";
 
 /** Returns the facts that every page shows, also before the login. `/readyz` reveals a lost majority too. */
 export const clusterStatus = ({ services: { settings }, readiness }: AdminContext) => ({
@@ -11,11 +11,10 @@ export const clusterStatus = ({ services: { settings }, readiness }: AdminContex
 
 /** Returns the handler. It loads the page for the first request. */
 export function consoleHandler(): (request: Request) => Promise<Response> {
-  let page: Promise<ConsolePage> | null = null;
+  const page = new Lazy(async () => (await import("../io/real/console_page.ts")).consolePage());
   let unpacked: Promise<ArrayBuffer> | null = null;
   return async (request) => {
-    page ??= import("../io/real/console_page.ts").then(({ consolePage }) => consolePage());
-    const { gzipBase64, scriptHash, styleHash } = await page;
+    const { gzipBase64, scriptHash, styleHash } = await page.get();
     const headers = {
       "content-type": "text/html; charset=utf-8",
       "content-security-policy": `default-src 'none'; script-src 'sha256-${scriptHash}'; style-src 'sha256-${styleHash}'; img-src data:; ` +

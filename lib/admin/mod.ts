@@ -2,6 +2,7 @@
  * The HTTP server of a node, and the entry point of the `admin` module. The server answers health checks during recovery, so that a
  * recovering node is not mistaken for a dead one. The other routes are loaded once the node is ready.
  */
+import { Lazy } from "@std/async/lazy";
 import { ANONYMOUS, type ListenerTls, NO_ADDRESS, NO_GROUPS, PeerLog, unmappedSubject } from "../broker/mod.ts";
 import type { Address, Deadline, HttpLimits, Io, TlsServer } from "../io/mod.ts";
 import { type ProcessMeter, processMeter } from "../io/real/process.ts";
@@ -80,14 +81,13 @@ export async function openAdmin(
 ): Promise<AdminNode> {
   const site = siteOf(address, security);
   let app: Promise<App> | null = null;
-  let startApp: Promise<App> | null = null;
+  const startApp = new Lazy(async () => (await import("./app.ts")).startApp(facts, site, security.isRestricted));
   const answer = async (request: Request, env: RequestEnv): Promise<Response> => {
     if (app !== null) return await (await app).fetch(request, env);
     if (request.method !== "GET" || !["/", "/v1/diagnosis"].includes(new URL(request.url).pathname)) {
       return starting(request, facts.waitsFor());
     }
-    startApp ??= import("./app.ts").then((loaded) => loaded.startApp(facts, site, security.isRestricted));
-    return await (await startApp).fetch(request, env);
+    return await (await startApp.get()).fetch(request, env);
   };
   try {
     const listener = await listen(io, address, deadline, security, answer);
@@ -115,11 +115,10 @@ export async function openAdmin(
 export async function openRegistry(io: Io, address: Address, deadline: Deadline, security: AdminSecurity): Promise<AdminNode> {
   const site = siteOf(address, security);
   let services: RegistryServices | null = null;
-  let app: Promise<App> | null = null;
+  const app = new Lazy(async () => (await import("../registry/http/app.ts")).registryApp(services!, site));
   const listener = await listen(io, address, deadline, security, async (request, env) => {
     if (services === null) return registryErrorResponse(503, "The node is starting: retry in a moment");
-    app ??= import("../registry/http/app.ts").then(({ registryApp }) => registryApp(services!, site));
-    return await (await app).fetch(request, env);
+    return await (await app.get()).fetch(request, env);
   });
   return { ...listener, serve: (needs) => void (services = needs.services) };
 }

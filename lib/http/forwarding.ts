@@ -2,6 +2,7 @@
  * Forwards an HTTP request to the node that has the state for it: a leader, a coordinator, or the broker whose settings it concerns. The
  * request travels like a forwarded Kafka request, with its caller and deadline (docs/decisions/41_one_set_of_operations.md).
  */
+import { Lazy } from "@std/async/lazy";
 import { type AnyHandler, type Call, checkedByHandler, handler, NO_REPLY, type NodeRequests } from "../broker/mod.ts";
 import { api, array, bytes, int16, message, type NodeId, string } from "../protocol/mod.ts";
 import { problem, problemOf } from "./problem.ts";
@@ -57,7 +58,7 @@ export async function forwardHttp(
 
 /** Returns the handler that executes forwarded requests. @param load creates the routes. Called for the first request. */
 export function forwardedHttp(load: () => Promise<App>): AnyHandler {
-  let app: Promise<App> | null = null;
+  const app = new Lazy(load);
   return handler({
     api: PeerHttp,
     // Each route has its own rule.
@@ -72,8 +73,7 @@ export function forwardedHttp(load: () => Promise<App>): AnyHandler {
       }
       const content = body.length === 0 ? {} : { body: new Uint8Array(body), headers: jsonHeaders(body) };
       const request = new Request(`http://localhost${decode(pathAndQuery)}`, { method, ...content });
-      app ??= load();
-      return await encoded(await (await app).fetch(request, { isLate: false, caller: connection, forwardedUntil: deadline }));
+      return await encoded(await (await app.get()).fetch(request, { isLate: false, caller: connection, forwardedUntil: deadline }));
     },
     refuse: (_request, _error, detail) => ({
       status: 504,

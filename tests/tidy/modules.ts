@@ -157,7 +157,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
       telemetry: "logs",
     },
     types: { controller: "results of metadata changes", replication: "the partition of a request" },
-    packages: { "hono": "routes", "hono/*": "routes", "@hono/zod-openapi": "validation and the OpenAPI document" },
+    packages: {
+      "@std/async/lazy": "loads routes on first use",
+      "hono": "routes",
+      "hono/*": "routes",
+      "@hono/zod-openapi": "validation and the OpenAPI document",
+    },
   },
   diagnosis: {
     imports: {
@@ -276,6 +281,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       replication: "state of partitions",
     },
     packages: {
+      "@std/async/lazy": "loads routes on first use",
       "hono": "routes",
       "hono/*": "routes",
       "@hono/zod-openapi": "validation and the OpenAPI document",

@@ -9,7 +9,7 @@ import { VERSION } from "../version.ts";
 import { clusterStatus, consoleHandler } from "./console.ts";
 import { browserGuard, checkPermission, Denied, identify, isSignOn, type Site, withoutLoginDialog } from "../http/callers/mod.ts";
 import type { FactCollector } from "../diagnosis/mod.ts";
-import { type App, problem, type RequestEnv } from "../http/mod.ts";
+import { problem, type RequestEnv } from "../http/mod.ts";
 import type { AdminContext } from "./context.ts";
 import { collect } from "./metrics/collect.ts";
 import { behindCount } from "./stop_check.ts";

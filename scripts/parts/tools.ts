@@ -13,6 +13,7 @@ const PROGRAMS = {
   go: {},
   java: {},
   javac: {},
+  openssl: { packages: "openssl" },
   prlimit: {},
   python3: {},
   spin: { packages: "spin" },

@@ -5,3 +5,5 @@ export * from "./iso_time.ts";
 export * from "./once.ts";
 export * from "./subnets.ts";
 export * from "./suggestion.ts";
+export * from "./sum.ts";
+export * from "./texts.ts";

@@ -1,4 +1,5 @@
 /** The findings about the bucket. Pure. */
+import { counted } from "../base/mod.ts";
 import { type FeatureRules, type Finding, fix, type MetadataFacts, nodesText } from "../diagnosis/mod.ts";
 import type { BucketHealth } from "./types.ts";
 
@@ -21,7 +22,6 @@ const TAKE_OVER = "barnabas bucket take-over";
 const TIERED_UNREADABLE = "Records stay on the disks until their copy was read. Readers of old records may wait";
 const TIERED_BEHIND = "New records of tiered topics cannot leave the disks, which fill up. Readers of old records may wait";
 
-const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 const ageText = (ms: number): string =>
   ms < 120_000
     ? `${Math.round(ms / 1000)} seconds`

@@ -1,8 +1,8 @@
 /** Asks all brokers for the state of the logs that they lead. */
 import { type Io, nextTurn } from "../io/mod.ts";
-import type { NodeId, Uuid } from "../protocol/mod.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import { keyOf, type PartitionCopy } from "./catalog/types.ts";
+import { type NodeId, partitionIdKey, type Uuid } from "../protocol/mod.ts";
+import type { PartitionCopy } from "./catalog/types.ts";
 import { activeBrokers, type Context, STEP_MS } from "./context.ts";
 import type { LogState } from "./messages.ts";
 
@@ -11,7 +11,7 @@ const CHUNKS_PER_TURN = 20_000;
 export type LedLog = LogState & { readonly leader: NodeId };
 
 export interface Logs {
-  /** By `keyOf`. Lacks the partitions without a working leader. */
+  /** By `partitionIdKey`. Lacks the partitions without a working leader. */
   readonly byKey: ReadonlyMap<string, LedLog>;
   /** Why a broker has not answered, or null. */
   readonly problem: string | null;
@@ -28,7 +28,7 @@ export async function surveyLogs(context: Context, topicIds: readonly Uuid[] | n
       const { image } = context.services.controller;
       for (const log of row.value) {
         const state = image.topicById(log.topicId)?.partitions[log.partition];
-        if (state?.leader === leader && state.leaderEpoch === log.leaderEpoch) byKey.set(keyOf(log), { ...log, leader });
+        if (state?.leader === leader && state.leaderEpoch === log.leaderEpoch) byKey.set(partitionIdKey(log), { ...log, leader });
       }
     }),
   );

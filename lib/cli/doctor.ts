@@ -7,7 +7,8 @@ import { command, type CommandTable, isGroup } from "./framework/declare.ts";
 import { causeOf } from "./framework/errors.ts";
 import { CheckFailed, CommandFailed, ExitCode } from "./framework/exit.ts";
 import { type Output, visible } from "./framework/output.ts";
-import { counted, shellWord } from "./framework/values.ts";
+import { counted } from "../base/mod.ts";
+import { shellWord } from "./framework/values.ts";
 
 export const doctorCommand = (commands: CommandTable) =>
   command({

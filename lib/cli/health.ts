@@ -6,7 +6,7 @@ import { command } from "./framework/declare.ts";
 import { causeOf, isKafkaError, unreachable } from "./framework/errors.ts";
 import { CheckFailed } from "./framework/exit.ts";
 import { controllerState, NO_CONTROLLER } from "./framework/majority.ts";
-import { counted } from "./framework/values.ts";
+import { counted } from "../base/mod.ts";
 import { withoutLeader } from "./partitions.ts";
 
 export const healthCommand = command({

@@ -1,11 +1,12 @@
 /** `barnabas mirror` copies another Kafka cluster into this one. Ctrl-C may end the process at any point. */
+import { sleep } from "../io/mod.ts";
 import { Mirror, type MirrorStatus, TransferFailed } from "../transfer/mod.ts";
 import { loadClientConfig } from "./framework/client_config.ts";
 import type { Context } from "./framework/context.ts";
 import { command } from "./framework/declare.ts";
 import { CommandFailed, UsageError } from "./framework/exit.ts";
 import { visible } from "./framework/output.ts";
-import { counted } from "./framework/values.ts";
+import { counted } from "../base/mod.ts";
 
 /** Time between two copies of topics, settings and group offsets, and between two status lines. */
 const FULL_ROUND_MS = 5_000;
@@ -60,7 +61,7 @@ where they were. Only reads the source. After an interruption, run it again. See
   },
 });
 
-const pause = ({ io }: Context) => new Promise<void>((resolve) => io.timers.after(PAUSE_MS, resolve));
+const pause = ({ io }: Context) => sleep(io.timers, PAUSE_MS);
 
 async function follow(context: Context, mirror: Mirror): Promise<void> {
   const { clock } = context.io;

@@ -7,7 +7,8 @@ import { CommandFailed } from "./framework/exit.ts";
 import { partitionErrors, valueOf } from "./framework/outcomes.ts";
 import { type Output, visible } from "./framework/output.ts";
 import { type Isolation, startsOfLast } from "./records/last.ts";
-import { counted, type OffsetSpec, parseTopicPartitions } from "./framework/values.ts";
+import { counted, sumOf } from "../base/mod.ts";
+import { type OffsetSpec, parseTopicPartitions } from "./framework/values.ts";
 
 /** Longest wait for the counts in a question. An offline partition never answers, and its owner may want to delete it. */
 const COUNT_TIMEOUT_MS = 2_000;
@@ -92,7 +93,7 @@ async function countsOf(admin: AdminApi, topics: readonly string[]): Promise<Rea
 export function recordsText(counts: readonly (number | null | undefined)[]): string {
   const known = counts.filter((count) => typeof count === "number");
   if (known.length < counts.length) return "an unknown number of records";
-  const sum = known.reduce((total, count) => total + count, 0);
+  const sum = sumOf(known, (count) => count);
   return sum === 0 ? "no records" : `up to ${counted(sum, "record")}`;
 }
 

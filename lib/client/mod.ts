@@ -1,5 +1,5 @@
 /** Entry point of `client`: a Kafka client for applications, the command line and other brokers. */
-export { atLeaders, byTopic, partitionKey } from "./admin/at_leaders.ts";
+export { atLeaders, byTopic } from "./admin/at_leaders.ts";
 export { AdminContext } from "./admin/context.ts";
 export { openAdmin } from "./admin/mod.ts";
 export { outcomeOf, succeeded } from "./admin/outcomes.ts";

@@ -3,7 +3,7 @@
  * node. The waits retry like a Kafka client, because the end of an election or the loading of a group is not an event.
  */
 import type { Call, PartitionName } from "../broker/mod.ts";
-import { Closed, type Io } from "../io/mod.ts";
+import { Closed, type Io, sleep } from "../io/mod.ts";
 import type { RunningNode } from "../node/mod.ts";
 import type { Partition } from "../replication/types.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../state/metadata/image.ts";
@@ -128,7 +128,7 @@ export class Nodes {
         const reasons = new Set([result.what, ...this.#describeFaults()]);
         throw new WaitTimeoutError(`${method}() timed out after ${timeoutMs} ms: ${[...reasons].join("; ")}`);
       }
-      await new Promise<void>((resolve) => this.io.timers.after(RETRY_MS, resolve));
+      await sleep(this.io.timers, RETRY_MS);
     }
   }
 

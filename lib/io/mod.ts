@@ -24,7 +24,7 @@ export { listAll } from "./objects/listing.ts";
 export { RunningCalls } from "./objects/running_calls.ts";
 export type * from "./objects/types.ts";
 export { SyncGate } from "./sync_gate.ts";
-export { nextTurn } from "./turns.ts";
+export { nextTurn, sleep } from "./turns.ts";
 export {
   Closed,
   DeadlineExceeded,

@@ -3,7 +3,7 @@ import type { KafkaServer, Services } from "../broker/mod.ts";
 import type { BucketLimits, NodeBucket } from "../bucket/mod.ts";
 import type { BrokerSettings } from "../config/mod.ts";
 import type { NodeController } from "../controller/mod.ts";
-import { DeadlineExceeded, type Io, IoFailed } from "../io/mod.ts";
+import { DeadlineExceeded, type Io, IoFailed, sleep } from "../io/mod.ts";
 import { hasTieredPartitions, isProtectedTopic, type MetadataImage, type TopicImage } from "../state/mod.ts";
 import { logOf } from "../telemetry/mod.ts";
 import { SettingsRefused, type StartAttempt } from "./start_attempt.ts";
@@ -80,7 +80,7 @@ async function checkPatiently(attempt: StartAttempt, bucket: NodeBucket): Promis
       if (!isTemporary || clock.mono() >= endsAt) throw error;
       log("warn", "Cannot check the bucket. Trying again", { cause: error.message });
     }
-    await attempt.unlessInterrupted(new Promise<void>((resolve) => timers.after(RETRY_MS, resolve)));
+    await attempt.unlessInterrupted(sleep(timers, RETRY_MS));
   }
 }
 

@@ -1,6 +1,6 @@
 /** Finds out which node of which cluster a data directory belongs to. An empty directory first joins the cluster (decision 55). */
 import { type ClusterAddresses, formatAddress } from "../config/mod.ts";
-import type { Address, Io } from "../io/mod.ts";
+import { type Address, type Io, sleep } from "../io/mod.ts";
 import { type ClusterList, type JoinRequest, type JoinResponse, type PeerSecurity, requestJoin } from "../peers/mod.ts";
 import { type NodeId, nodeId, type Uuid, ZERO_UUID } from "../protocol/mod.ts";
 import { claimForJoin, DataDirectoryRefused, readIdentity, readNodeListFile, writeNodeListFile } from "../storage/mod.ts";
@@ -140,6 +140,6 @@ async function untilJoined(
       reportAt = io.clock.mono() + REPORT_MS;
     }
     const waitMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** round);
-    await attempt.unlessInterrupted(new Promise<void>((resolve) => io.timers.after(waitMs, resolve)));
+    await attempt.unlessInterrupted(sleep(io.timers, waitMs));
   }
 }

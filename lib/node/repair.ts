@@ -4,7 +4,7 @@
  */
 import { type NodeController, NotController, RemoteCommands } from "../controller/mod.ts";
 import type { LocalDisk, PeerNetwork, RaftHistory } from "../peers/mod.ts";
-import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded } from "../io/mod.ts";
+import { DeadlineExceeded, EXIT_SOFTWARE, type Io, Overloaded, sleep } from "../io/mod.ts";
 import type { NodeId } from "../protocol/mod.ts";
 import { type MetadataImage, type PartitionImage, VERSION_LEVELS, versionLevel } from "../state/mod.ts";
 import { CorruptLog, CorruptRaft, DAMAGED_FOLDER, type DirectoryRepair, type NodeStorage, RETIRED } from "../storage/mod.ts";
@@ -199,7 +199,7 @@ async function untilController({ network: create, attempt, onProblem }: RepairOp
         reportAt = io.clock.mono() + REPORT_MS;
       }
       const waitMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** round);
-      await attempt.unlessInterrupted(new Promise<void>((resolve) => io.timers.after(waitMs, resolve)));
+      await attempt.unlessInterrupted(sleep(io.timers, waitMs));
     }
   } finally {
     network.close();

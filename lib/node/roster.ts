@@ -4,7 +4,7 @@
  */
 import { type ClusterAddresses, formatAddress, isLoopback } from "../config/mod.ts";
 import { type NodeController, NotController, randomUuid } from "../controller/mod.ts";
-import { type Deadline, DeadlineExceeded, EXIT_DATA, type Io, Overloaded, type Timer } from "../io/mod.ts";
+import { type Deadline, DeadlineExceeded, EXIT_DATA, type Io, Overloaded, sleep, type Timer } from "../io/mod.ts";
 import {
   type ClusterList,
   type Introduction,
@@ -291,7 +291,7 @@ export class Roster {
     };
     if (id < 0 || !await hasAnswered()) return false;
     // The answer may have come from the previous process of the same machine.
-    await new Promise<void>((resolve) => this.#options.io.timers.after(RUNNING_MS, resolve));
+    await sleep(this.#options.io.timers, RUNNING_MS);
     return await hasAnswered();
   }
 

@@ -7,7 +7,7 @@ import type { Listener } from "../config/mod.ts";
 import type { Balancer, Membership, NodeController } from "../controller/mod.ts";
 import type { Groups, Transactions } from "../coordinator/mod.ts";
 import type { Feature } from "../feature.ts";
-import { type Address, type Deadline, narrow } from "../io/mod.ts";
+import { type Address, type Deadline, narrow, sleep } from "../io/mod.ts";
 import type { QueueServices } from "../queues/mod.ts";
 import type { ClusterLinks } from "./cluster.ts";
 import { toNumberOrInfinity } from "../protocol/mod.ts";
@@ -76,7 +76,7 @@ export async function stopNode(parts: NodeParts, budgetMs: number): Promise<void
   parts.balancer.close();
   const shutdownDelayMs = toNumberOrInfinity(services.settings.shutdownDelayMs);
   // Waits until load balancers have detected at `/readyz` that this node is stopping, before it refuses connections.
-  if (shutdownDelayMs > 0) await new Promise<void>((resolve) => timers.after(shutdownDelayMs, resolve));
+  if (shutdownDelayMs > 0) await sleep(timers, shutdownDelayMs);
   const deadline = deadlines.in("stop", budgetMs);
   links?.stalls.close();
   const steps = [

@@ -19,3 +19,11 @@ export interface TopicIdPartition {
   readonly topicId: Uuid;
   readonly partition: number;
 }
+
+/** Returns the key of a partition in a map, by the name of its topic. */
+export const partitionKey = ({ topic, partition }: { readonly topic: string; readonly partition: number }): string =>
+  `${topic}/${partition}`;
+
+/** Returns the key of a partition in a map, by the id of its topic. */
+export const partitionIdKey = ({ topicId, partition }: { readonly topicId: string; readonly partition: number }): string =>
+  `${topicId}/${partition}`;

@@ -1,24 +1,14 @@
 /** Implements the operations of share groups. It sends each part to the leader of its partition or to the coordinator, which may be this node. */
 import { resolveShareGroupConfig, type ShareGroupConfig } from "../config/mod.ts";
 import { type Deadline, narrow, stopIfBroken } from "../io/mod.ts";
-import { kafkaError, type NodeId, nodeId, type Uuid } from "../protocol/mod.ts";
 import type { FencedWriter } from "../coordinator/mod.ts";
 import { featureLevel, refused, type Result, type TopicImage } from "../state/mod.ts";
 import { type Backlog, decodeWindow, DeliveryWindow, encodeWindow, type StoredWindow, windowBelow } from "../state/share/mod.ts";
 import { type AnyHandler, callUntil, type OperationCall, type Outcome, type Services, SUCCESS } from "../broker/mod.ts";
 import { deadLetterTopic } from "./leader/dead_letters.ts";
 import { failed, type LeaderOperations, leaderOperations } from "./leader/leader_operations.ts";
-import {
-  type Acknowledge,
-  type InGroup,
-  keyOf,
-  type PartitionId,
-  type PartitionProgress,
-  type Receive,
-  type Received,
-  type ShareGroups,
-  type ShareStats,
-} from "./types.ts";
+import { kafkaError, type NodeId, nodeId, partitionIdKey, type Uuid } from "../protocol/mod.ts";
+import type { Acknowledge, InGroup, PartitionId, PartitionProgress, Receive, Received, ShareGroups, ShareStats } from "./types.ts";
 import { PositionStore } from "./leader/position_store.ts";
 import { NOT_LEADER } from "./leader/share_partition.ts";
 import { SharePartitions } from "./leader/share_partitions.ts";
@@ -104,8 +94,8 @@ export class Shares implements ShareGroups {
       // As with Fetch, the client learns at once that it must ask another node.
       const isMisdirected = !request.forwards && rows.some(({ error }) => error === NOT_LEADER.error);
       if (leftMs() === 0 || isMisdirected || call.isGone || this.#isStopping) return rows;
-      const failures = new Set(rows.map(keyOf));
-      const healthy = this.#byLeader(partitions.filter((id) => !failures.has(keyOf(id))), request.forwards).byLeader;
+      const failures = new Set(rows.map(partitionIdKey));
+      const healthy = this.#byLeader(partitions.filter((id) => !failures.has(partitionIdKey(id))), request.forwards).byLeader;
       await this.#wait(request.groupId, healthy, rows.length === 0 ? leftMs() : Math.min(leftMs(), RETRY_MS), call);
       if (call.isGone || this.#isStopping) return rows;
     }
@@ -169,7 +159,7 @@ export class Shares implements ShareGroups {
   ): Promise<Outcome> {
     const { groups, controller: { image } } = this.#services;
     // Each position becomes a record with the id of the group, so a request must not be able to repeat one.
-    const distinct = [...new Map(changed.map((one) => [keyOf(one), one])).values()];
+    const distinct = [...new Map(changed.map((one) => [partitionIdKey(one), one])).values()];
     const topics = distinct.map(({ topicId }) => ({ topicId, partitionCount: image.topicById(topicId)?.partitions.length ?? 0 }));
     const positions = distinct.map(({ topicId, partition, window }) => ({ topicId, partition, window: encodeWindow(window) }));
     return await groups.changeSharePositions(groupId, { change: "reset", topics, positions }, deadline);

@@ -11,8 +11,6 @@ export interface PartitionId {
   readonly partition: number;
 }
 
-export const keyOf = ({ topicId, partition }: PartitionId): string => `${topicId}/${partition}`;
-
 export interface InGroup {
   readonly groupId: string;
   /** Whether to use the partitions that other nodes lead. Otherwise they get NOT_LEADER_OR_FOLLOWER. */

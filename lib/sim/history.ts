@@ -341,5 +341,3 @@ export type History = readonly HistoryEvent[];
 export type Oracle = (history: History) => readonly string[];
 
 export const formatHistory = (history: History): string => history.map((event) => JSON.stringify(event) + "\n").join("");
-export const parseHistory = (text: string): History =>
-  text.split("\n").filter((line) => line !== "").map((line) => JSON.parse(line) as HistoryEvent);

@@ -6,7 +6,6 @@ import { configureSync, getLogger, type LogRecord, resetSync } from "@logtape/lo
 import type { LogRing } from "./log_ring.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
-export const LOG_LEVELS: readonly LogLevel[] = ["debug", "info", "warn", "error"];
 export type LogFormat = "text" | "json";
 export type Properties = Readonly<Record<string, unknown>>;
 

@@ -3,7 +3,6 @@ export {
   type ConfiguredLog,
   configureLog,
   type Log,
-  LOG_LEVELS,
   type LogFormat,
   type LogLevel,
   logOf,

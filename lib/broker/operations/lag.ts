@@ -1,6 +1,6 @@
 /** Calculates consumer lag from the committed offsets on this node, and the end offsets that the ListOffsets handler reports. */
 import { InvariantBroken } from "../../base/mod.ts";
-import { errorName, type Int64, type KafkaErrorName, lagOf, ListOffsets, type NodeId } from "../../protocol/mod.ts";
+import { errorName, type Int64, type KafkaErrorName, lagOf, ListOffsets, type NodeId, partitionKey } from "../../protocol/mod.ts";
 import type { CommittedOffset } from "../../state/groups/mod.ts";
 import { refused, type Result } from "../../state/mod.ts";
 import type { Call } from "../call.ts";
@@ -63,7 +63,7 @@ export async function leaderOffsets(
   const rows = new Map<string, Result<number>>();
   const led: (PartitionName & { readonly node: NodeId })[] = [];
   // Removes duplicates, because ListOffsets rejects them.
-  for (const [key, name] of new Map(partitions.map((name) => [keyOf(name), name]))) {
+  for (const [key, name] of new Map(partitions.map((name) => [partitionKey(name), name]))) {
     const leader = leaderOf(services, name);
     if (leader.ok) led.push({ ...name, node: leader.value });
     else rows.set(key, leader);
@@ -82,18 +82,16 @@ export async function leaderOffsets(
           const row = errorCode === 0
             ? { ok: true, value: offset } as const
             : unavailable(name, `node ${node} returned ${errorName(errorCode)}`);
-          rows.set(keyOf(name), row);
+          rows.set(partitionKey(name), row);
         }
       }
     } catch (error) {
       if (!(error instanceof Error) || error instanceof InvariantBroken) throw error;
-      for (const name of names) rows.set(keyOf(name), unavailable(name, error.message));
+      for (const name of names) rows.set(partitionKey(name), unavailable(name, error.message));
     }
   }));
-  return partitions.map((name) => rows.get(keyOf(name))!);
+  return partitions.map((name) => rows.get(partitionKey(name))!);
 }
-
-const keyOf = ({ topic, partition }: PartitionName): string => `${topic}/${partition}`;
 
 const unavailable = ({ topic, partition }: PartitionName, reason: string): Result<number> =>
   refused("LEADER_NOT_AVAILABLE", `Cannot get the offsets of partition ${partition} of "${topic}": ${reason}; retry in a moment`);

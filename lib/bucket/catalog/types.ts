@@ -10,8 +10,6 @@ export interface PartitionKey {
   readonly partition: number;
 }
 
-export const keyOf = ({ topicId, partition }: PartitionKey): string => `${topicId}/${partition}`;
-
 /** The index that locates records in a chunk. A manifest can still list old chunks without it (decision 100). */
 export interface ChunkSummary {
   /** The time of the first batch with records, or -1. Records without a timestamp count as new. */

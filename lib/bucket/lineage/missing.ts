@@ -1,8 +1,8 @@
 /** Finds out whether a bucket lacks what this cluster has written to it, for example because it is an empty mount or an unfinished copy. */
-import type { Uuid } from "../../protocol/mod.ts";
 import type { BucketImage } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { keyOf, type Pack } from "../catalog/types.ts";
+import { partitionIdKey, type Uuid } from "../../protocol/mod.ts";
+import type { Pack } from "../catalog/types.ts";
 import type { Context } from "../context.ts";
 import { BucketUnusable, SKIP_ADVICE } from "../errors.ts";
 import { surveyLogs } from "../logs.ts";
@@ -43,7 +43,7 @@ async function lackOfEvicted(context: Context, catalog: Catalog, all: readonly U
   const { byKey } = await surveyLogs(context, all);
   const packsOf = (topicId: Uuid) =>
     (catalog.topics.get(topicId)?.partitions ?? []).flatMap(({ chunks }, partition) => {
-      const { startOffset = 0, localStartOffset = Infinity } = byKey.get(keyOf({ topicId, partition })) ?? {};
+      const { startOffset = 0, localStartOffset = Infinity } = byKey.get(partitionIdKey({ topicId, partition })) ?? {};
       return chunks.filter(({ baseOffset, endOffset }) => baseOffset < localStartOffset && endOffset > startOffset).map(({ pack }) => pack);
     });
   const missing = new Set(await missingOf(context.store, Array.from(new Set(all.flatMap(packsOf)), (name) => catalog.packs.get(name)!)));

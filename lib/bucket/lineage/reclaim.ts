@@ -4,7 +4,8 @@
  */
 import { isEqual } from "../catalog/metadata.ts";
 import type { Catalog, Draft } from "../catalog/catalog.ts";
-import { endOf, keyOf, manifestOfPack, type PartitionCopy, type PartitionKey, type TopicCopy } from "../catalog/types.ts";
+import { partitionIdKey } from "../../protocol/mod.ts";
+import { endOf, manifestOfPack, type PartitionCopy, type PartitionKey, type TopicCopy } from "../catalog/types.ts";
 import type { Context } from "../context.ts";
 import { StepFailed } from "../errors.ts";
 import type { Logs } from "../logs.ts";
@@ -33,7 +34,7 @@ export function reclaim({ services: { controller } }: Context, draft: Draft, { c
     for (const { partition } of partitions) {
       const key = { topicId, partition };
       if (own?.copyOf(key) !== undefined || !draft.catalog.copyOf(key)?.chunks.length) continue;
-      const log = logs.byKey.get(keyOf(key));
+      const log = logs.byKey.get(partitionIdKey(key));
       if (log === undefined) throw new StepFailed(`"${name}-${partition}" has no working leader. "barnabas doctor" shows why`);
       // Both clusters agree on the records that have left these disks, unless the other one has replaced them. The rest is uploaded again.
       restartCopy(draft, key, isDisplaced ? 0 : keptEndOf(log));

@@ -1,5 +1,5 @@
 /** The objects of a bucket: their keys, the time limits of requests, and the check of permissions. */
-import { type Deadline, DeadlineExceeded, type Io, type ObjectStore } from "../../io/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io, type ObjectStore, sleep } from "../../io/mod.ts";
 import { type Chunk, NUMBER_DIGITS } from "../catalog/types.ts";
 import { BucketUnusable, REQUEST_OP } from "../errors.ts";
 
@@ -71,7 +71,7 @@ export class Store {
     for (const pauseMs of REREAD_MS) {
       const result = await read();
       if (isGood(result)) return result;
-      await new Promise<void>((resolve) => this.io.timers.after(pauseMs, resolve));
+      await sleep(this.io.timers, pauseMs);
     }
     return await read();
   }

@@ -2,14 +2,13 @@
  * Continues a catalog beyond missing manifests, with the chunks that their packs describe, and with the later manifests. Does no I/O.
  * The changes may refer to topics, packs and offsets that are unknown, so the chunks enter the catalog only in `finish`.
  */
-import { OFFSETS_TOPIC, type Uuid } from "../../protocol/mod.ts";
 import { type Draft, indexAt, overwrite } from "../catalog/catalog.ts";
+import { OFFSETS_TOPIC, partitionIdKey, type Uuid } from "../../protocol/mod.ts";
 import {
   type Change,
   type Chunk,
   endOf,
   hasRecords,
-  keyOf,
   type ManifestHeader,
   manifestOfPack,
   type PartitionCopy,
@@ -78,7 +77,7 @@ export class Replay {
       const knownCount = (topic && this.#draft.catalog.topics.get(topic.topicId)?.metadata.partitionCount) ?? 0;
       if (topic !== undefined && topic.partitionCount > knownCount) this.#setTopic(topic);
     }
-    for (const found of Map.groupBy(all, keyOf).values()) {
+    for (const found of Map.groupBy(all, partitionIdKey).values()) {
       const copy = Object.assign(this.#copyOf(found[0]!), { endsInPack: true });
       const trial = withChunks({ ...copy, chunks: [...copy.chunks] }, found.sort(byAge));
       // The controller has refused chunks with which a deleted key would return.
@@ -109,11 +108,11 @@ export class Replay {
 
   #copyOf({ topicId, partition }: PartitionKey): Copy {
     const key = { topicId, partition };
-    if (!this.#copies.has(keyOf(key))) {
+    if (!this.#copies.has(partitionIdKey(key))) {
       const known = this.#draft.catalog.copyOf(key) ?? { startOffset: 0, chunks: [], anchor: null, history: 0 };
-      this.#copies.set(keyOf(key), { ...key, ...known, chunks: [...known.chunks] });
+      this.#copies.set(partitionIdKey(key), { ...key, ...known, chunks: [...known.chunks] });
     }
-    return this.#copies.get(keyOf(key))!;
+    return this.#copies.get(partitionIdKey(key))!;
   }
 
   #changeCopy(copy: Copy, change: Extract<Change, PartitionKey>): void {

@@ -2,11 +2,10 @@
  * Drives restores while this node is the controller: of the whole cluster, and of single topics. The metadata and the ends of the logs are
  * the only state, so the next controller continues where this one has stopped.
  */
-import { OFFSETS_TOPIC, type Uuid } from "../../protocol/mod.ts";
 import { type BucketImage, isTiered, movesForReplicationFactor, targetReplicas, type TopicImage } from "../../state/mod.ts";
 import { type Catalog, Draft, indexAt } from "../catalog/catalog.ts";
 import { sizeOf } from "../catalog/contents.ts";
-import { keyOf } from "../catalog/types.ts";
+import { OFFSETS_TOPIC, partitionIdKey, type Uuid } from "../../protocol/mod.ts";
 import { activeBrokers, type Context, FINISH_MS, isController, log, STEP_MS, valueOf } from "../context.ts";
 import { BucketUnusable, problemOf, StepFailed } from "../errors.ts";
 import { refuseMissingPacks } from "../lineage/missing.ts";
@@ -222,7 +221,7 @@ export class Restorer {
     const open: { readonly log: LedLog; readonly source: PartitionSource }[] = [];
     const filled: Uuid[] = [];
     for (const [{ topicId, partitions }, all] of sources) {
-      const led = partitions.flatMap(({ partition }) => logs.byKey.get(keyOf({ topicId, partition })) ?? []);
+      const led = partitions.flatMap(({ partition }) => logs.byKey.get(partitionIdKey({ topicId, partition })) ?? []);
       const left = (await this.#skipTiered(topicId, led, all)).filter((one) => !isFilled(one));
       const hasLeaders = led.length === partitions.length;
       const bytesLeft = left.reduce((sum, { log, source: { chunks } }) => sum + sizeOf(chunks.slice(indexAt(chunks, log.endOffset))), 0);

@@ -2,13 +2,13 @@
  * The controller's work for tiered topics (decision 87). After each manifest, it begins and ends the tiering of partitions, applies their
  * retention, lets logs catch up after an unclean election, and tells the replicas which records may leave their disks.
  */
-import { invariant } from "../../base/mod.ts";
+import { invariant, sumOf } from "../../base/mod.ts";
 import { expiryTime } from "../../io/mod.ts";
-import type { NodeId, Uuid } from "../../protocol/mod.ts";
 import type { UploadedLog } from "../../replication/types.ts";
 import { isTiered, type TierChange } from "../../state/mod.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { type Chunk, endOf, keyOf, type PartitionCopy } from "../catalog/types.ts";
+import { type NodeId, partitionIdKey, type Uuid } from "../../protocol/mod.ts";
+import { type Chunk, endOf, type PartitionCopy } from "../catalog/types.ts";
 import { activeBrokers, type Context, FINISH_MS, log, PACKS_IN_MEMORY, STEP_MS } from "../context.ts";
 import { problemOf } from "../errors.ts";
 import { forEachCopy, type LedLog, surveyLogs } from "../logs.ts";
@@ -170,7 +170,7 @@ export class Tiers {
     if (isKnown) return;
     log("warn", "The first retention check will delete records of tiered topics", {
       inMs: affected.reduce((least, { tiering }) => Math.min(least, tiering!.noticeMs!), Infinity),
-      recordsMax: affected.reduce((sum, log) => sum + countOf(log), 0),
+      recordsMax: sumOf(affected, countOf),
       topicCount: names.size,
       topics: [...names].slice(0, NAMES_MAX).join(", "),
       fix: 'To keep them, restart with a longer retention, or run "barnabas config set topic/NAME retention.ms=-1 retention.bytes=-1"',
@@ -212,7 +212,7 @@ export class Tiers {
     this.#context.services.io.coveragePoint("bucket.tier.catch_up");
     const { byKey } = await surveyLogs(this.#context, [...new Set(targets.map(([{ topicId }]) => topicId))]);
     for (const [key, end] of targets) {
-      const log = byKey.get(keyOf(key));
+      const log = byKey.get(partitionIdKey(key));
       if (log !== undefined && log.localStartOffset >= end) changes.push(tierChange("check", log, 0));
     }
     return problem;

@@ -1,6 +1,6 @@
 /** Keeps the positions of groups out of the copy until it has the records that were committed before them (decision 97). Pure. */
 import type { Catalog, Draft } from "../catalog/catalog.ts";
-import { keyOf } from "../catalog/types.ts";
+import { partitionIdKey } from "../../protocol/mod.ts";
 import type { LedLog } from "../logs.ts";
 import type { LogState, OffsetRange, Uploaded } from "../messages.ts";
 
@@ -25,15 +25,15 @@ export class Ends {
   readonly #offsets: Map<string, number>;
 
   constructor(logs: readonly LogState[]) {
-    this.#offsets = new Map(logs.map((log) => [keyOf(log), log.awaitedOffset]));
+    this.#offsets = new Map(logs.map((log) => [partitionIdKey(log), log.awaitedOffset]));
   }
 
   /** Returns the logs that have not reached their ends. The end of a log that has lost records since then moves back with it. */
   missedBy<Log extends LogState>(logs: readonly Log[], offsetOf: (log: Log) => number): readonly Log[] {
     return logs.filter((log) => {
-      const end = Math.min(this.#offsets.get(keyOf(log)) ?? 0, log.awaitedOffset);
-      if (end > 0) this.#offsets.set(keyOf(log), end);
-      else this.#offsets.delete(keyOf(log));
+      const end = Math.min(this.#offsets.get(partitionIdKey(log)) ?? 0, log.awaitedOffset);
+      if (end > 0) this.#offsets.set(partitionIdKey(log), end);
+      else this.#offsets.delete(partitionIdKey(log));
       return offsetOf(log) < end;
     });
   }

@@ -5,11 +5,11 @@
  * in a `Cut` until the copy has those records. So a restored application repeats work rather than skips it, and each record finds its schema.
  */
 import { cleanupDefaults } from "../../config/mod.ts";
-import { type NodeId, OFFSETS_TOPIC, SCHEMAS_TOPIC, type Uuid } from "../../protocol/mod.ts";
 import { isTiered } from "../../state/mod.ts";
 import type { Draft } from "../catalog/catalog.ts";
 import { updateEntries, updateTopics } from "../catalog/metadata.ts";
-import { endOf, hasRecords, keyOf, type PartitionKey } from "../catalog/types.ts";
+import { type NodeId, OFFSETS_TOPIC, partitionIdKey, SCHEMAS_TOPIC, type Uuid } from "../../protocol/mod.ts";
+import { endOf, hasRecords, type PartitionKey } from "../catalog/types.ts";
 import { type Context, FINISH_MS } from "../context.ts";
 import { LOST_ADVICE, StepFailed } from "../errors.ts";
 import { forEachCopy, type LedLog, type Logs, surveyLogs } from "../logs.ts";
@@ -35,7 +35,7 @@ interface RoundStart {
 
 /** What a controller remembers from round to round. It belongs to one loaded catalog. */
 export class RoundMemory {
-  /** The leader epoch in which each log was last compared with its copy, by `keyOf`. */
+  /** The leader epoch in which each log was last compared with its copy, by `partitionIdKey`. */
   readonly comparedIn = new Map<string, number>();
   /** Index of the metadata entry up to which the catalog has the users, ACLs, quotas and settings. */
   metadataIndex = -1;
@@ -118,9 +118,9 @@ export class Round {
     const { intervalMs } = this.#options;
     for (const log of offsets) followLog(this.#draft, log);
     const fresh = await this.#store(this.#newWork(offsets), intervalMs, true);
-    const results = new Map(fresh.flatMap(({ results }) => results.map((result) => [keyOf(result), result])));
+    const results = new Map(fresh.flatMap(({ results }) => results.map((result) => [partitionIdKey(result), result])));
     const extended = offsets.filter((log) => {
-      const result = results.get(keyOf(log));
+      const result = results.get(partitionIdKey(log));
       return result === undefined ? this.#isCopied(log) : onlyExtends(result, this.#copyOf(log), log);
     });
     const again = await this.#store(await this.#rewrites(extended, true), intervalMs * REWRITE_FRACTION, false);
@@ -190,7 +190,7 @@ export class Round {
       const logs = name === OFFSETS_TOPIC ? offsets : name === SCHEMAS_TOPIC ? schemas : records;
       const olderCount = topicsBefore.get(topicId)?.partitions.length ?? 0;
       for (let partition = 0; partition < partitionCount && hasRecords(metadata); partition++) {
-        const log = logs.byKey.get(keyOf({ topicId, partition }));
+        const log = logs.byKey.get(partitionIdKey({ topicId, partition }));
         // A partition that was created during the survey belongs to the next round.
         if (log === undefined && partition >= olderCount) continue;
         // Its restore has ended during the survey, or its leader does not know that yet.
@@ -223,7 +223,7 @@ export class Round {
       if (givenUp.has(topicId) || restore?.source) continue;
       for (const [partition, tier] of tiers) {
         if (!isTiered(tier)) continue;
-        const [log, copy] = [logs.byKey.get(keyOf({ topicId, partition })), this.#draft.catalog.copyOf({ topicId, partition })];
+        const [log, copy] = [logs.byKey.get(partitionIdKey({ topicId, partition })), this.#draft.catalog.copyOf({ topicId, partition })];
         const hole = mayLackChunks ? copy?.chunks.find(({ isHole, endOffset }) => isHole && endOffset > tier.startOffset) : undefined;
         const copiedEnd = copy === undefined ? 0 : endOf(copy);
         const end = Math.max(hole?.baseOffset ?? copiedEnd, tier.startOffset);
@@ -248,13 +248,13 @@ export class Round {
 
   #isCopied(log: LedLog): boolean {
     const copy = this.#draft.catalog.copyOf(log);
-    const neededEnd = Math.max(log.stableOffset, this.#cleanedTo.get(keyOf(log)) ?? 0);
+    const neededEnd = Math.max(log.stableOffset, this.#cleanedTo.get(partitionIdKey(log)) ?? 0);
     return (copy === undefined ? 0 : endOf(copy)) >= neededEnd && this.isCompared(log);
   }
 
   /** Returns whether the log is known to continue its copy. */
   isCompared(log: LedLog): boolean {
-    return !this.#draft.catalog.copyOf(log)?.anchor || this.#memory.comparedIn.get(keyOf(log)) === log.leaderEpoch;
+    return !this.#draft.catalog.copyOf(log)?.anchor || this.#memory.comparedIn.get(partitionIdKey(log)) === log.leaderEpoch;
   }
 
   /** Small chunks come first, so that they share few packs with large ones. During a backlog, each partition is sometimes the first. */
@@ -334,8 +334,8 @@ export class Round {
         const { log, neededEnd } = work[at]!;
         accept(draft, { ...result, compactingTo: Math.max(result.compactingTo, neededEnd) }, areNew && hasBacklog, keptEndOf(log));
         if (result.hasLostRecords) this.#options.lacking.add(log.topicId);
-        if (areNew) this.#cleanedTo.set(keyOf(result), result.compactingTo);
-        if (result.continuesCopy !== null) this.#memory.comparedIn.set(keyOf(result), log.leaderEpoch);
+        if (areNew) this.#cleanedTo.set(partitionIdKey(result), result.compactingTo);
+        if (result.continuesCopy !== null) this.#memory.comparedIn.set(partitionIdKey(result), log.leaderEpoch);
         const { name } = draft.catalog.topics.get(result.topicId)!.metadata;
         if (result.problem !== null) this.problem ??= `Cannot copy "${name}-${result.partition}": ${result.problem}`;
       }

@@ -8,7 +8,7 @@ import { command, type CommandGroup } from "../framework/declare.ts";
 import { CheckFailed, CommandFailed, UsageError } from "../framework/exit.ts";
 import { valueOf } from "../framework/outcomes.ts";
 import { visible } from "../framework/output.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 
 type Pattern = Pick<Acl, "resourceType" | "resourceName" | "patternType">;
 

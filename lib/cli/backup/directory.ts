@@ -5,7 +5,8 @@ import { confirm } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { CheckFailed } from "../framework/exit.ts";
 import { visible } from "../framework/output.ts";
-import { sizeText, timeText } from "../framework/values.ts";
+import { sizeText } from "../../base/mod.ts";
+import { timeText } from "../framework/values.ts";
 
 const COLUMNS = [
   { title: "DIRECTORY" },

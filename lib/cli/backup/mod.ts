@@ -16,7 +16,8 @@ import { command } from "../framework/declare.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { visible } from "../framework/output.ts";
 import { Progress } from "../framework/progress.ts";
-import { counted, sizeText, timeText } from "../framework/values.ts";
+import { counted, sizeText } from "../../base/mod.ts";
+import { timeText } from "../framework/values.ts";
 import { deleteBackup, listBackups } from "./directory.ts";
 
 const JSON_FIELDS = "number, createdAtMs, scope, topicCount, recordCount, bytes, groupCount, userCount, notes, isComplete";

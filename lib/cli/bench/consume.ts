@@ -3,7 +3,7 @@ import { command } from "../framework/declare.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { chosenPartitions, endsOf } from "../partitions.ts";
 import { number, Progress } from "../framework/progress.ts";
-import { durationText, sizeText } from "../framework/values.ts";
+import { durationText, sizeText, sumOf } from "../../base/mod.ts";
 
 /** Timeout of one read. Ctrl-C takes effect after this time at the latest. */
 const WAIT_MS = 250;
@@ -29,7 +29,7 @@ export const benchConsume = command({
       const { start, end } = ends[row]!;
       return start === null || end === null || start === end ? [] : [{ partition, start, end }];
     });
-    const available = open.reduce((sum, { start, end }) => sum + end - start, 0);
+    const available = sumOf(open, ({ start, end }) => end - start);
     if (available === 0) throw new CommandFailed(`There are no records in "${args.topic}": write some with "barnabas bench produce"`);
     const wanted = Math.min(flags.records ?? available, available);
     const consumer = await context.clients.consumer({ autoCommitIntervalMs: null, partitionBytes: flags["partition-bytes"] });
@@ -48,7 +48,7 @@ export const benchConsume = command({
       } else if (io.clock.mono() - movedAt > context.clients.timeoutMs) {
         throw new CommandFailed(`Cannot read to the end: no records arrived for ${durationText(context.clients.timeoutMs)}`);
       }
-      const bytes = records.reduce((sum, { key, value }) => sum + (key?.length ?? 0) + (value?.length ?? 0), 0);
+      const bytes = sumOf(records, ({ key, value }) => (key?.length ?? 0) + (value?.length ?? 0));
       progress.step(records.length, bytes, records.length);
     }
     progress.end();

@@ -2,13 +2,13 @@
  * `barnabas bench produce`: writes records at full speed or at a fixed rate. With --rate, latency is measured from the time a record should
  * have been sent, to avoid coordinated omission.
  */
-import type { Io } from "../../io/mod.ts";
+import { type Io, sleep } from "../../io/mod.ts";
 import { command } from "../framework/declare.ts";
 import { explained, isKafkaError } from "../framework/errors.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { number, Progress } from "../framework/progress.ts";
 import { SendWindow } from "../records/window.ts";
-import { sizeText } from "../framework/values.ts";
+import { sizeText } from "../../base/mod.ts";
 import { Latencies, type LatencySummary } from "./latencies.ts";
 
 export const benchProduce = command({
@@ -99,7 +99,7 @@ function filler(io: Io, bytes: number): Uint8Array {
 
 function until(io: Io, at: number): Promise<void> | void {
   const leftMs = at - io.clock.mono();
-  if (leftMs > 0) return new Promise((resolve) => void io.timers.after(leftMs, resolve));
+  if (leftMs > 0) return sleep(io.timers, leftMs);
 }
 
 function latencyText({ meanMs, p50Ms, p90Ms, p99Ms, p999Ms, maxMs }: LatencySummary): string {

@@ -4,7 +4,7 @@ import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { visible } from "../framework/output.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
 import { ByteProgress, follow } from "./source.ts";
 

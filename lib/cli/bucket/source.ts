@@ -1,6 +1,6 @@
 /** The two ways to a bucket: through the HTTP API of its cluster, or directly with --bucket. */
 import type { Responses } from "../../admin/mod.ts";
-import { DeadlineExceeded, IoFailed, type ObjectStore } from "../../io/mod.ts";
+import { DeadlineExceeded, IoFailed, type ObjectStore, sleep } from "../../io/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { Progress } from "../framework/progress.ts";
@@ -50,7 +50,7 @@ export async function* follow({ io, out }: Context, api: HttpApi, topic: string 
       answeredAt = io.clock.mono();
       yield status;
     }
-    await new Promise<void>((resolve) => io.timers.after(waitMs, resolve));
+    await sleep(io.timers, waitMs);
   }
 }
 

@@ -2,7 +2,8 @@
 import type { Responses } from "../../admin/mod.ts";
 import { command } from "../framework/declare.ts";
 import { type Cell, type Output, visible } from "../framework/output.ts";
-import { counted, durationText, sizeText, timeText } from "../framework/values.ts";
+import { counted, durationText, sizeText } from "../../base/mod.ts";
+import { timeText } from "../framework/values.ts";
 import { openApi } from "../http/api.ts";
 import { readDirectly, SOURCE_FLAGS, statusOf } from "./source.ts";
 

@@ -4,7 +4,7 @@ import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CheckFailed, CommandFailed } from "../framework/exit.ts";
 import { visible } from "../framework/output.ts";
-import { counted, sizeText } from "../framework/values.ts";
+import { counted, sizeText } from "../../base/mod.ts";
 import { type HttpApi, openApi } from "../http/api.ts";
 import { ByteProgress, follow, readDirectly, SOURCE_FLAGS } from "./source.ts";
 

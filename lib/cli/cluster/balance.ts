@@ -1,12 +1,13 @@
 /** `barnabas cluster balance` evens out the brokers, and `barnabas cluster remove` takes nodes out of the cluster. */
 import type { Responses } from "../../admin/mod.ts";
+import { sleep } from "../../io/mod.ts";
 import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
 import { listed } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, ExitCode, UsageError } from "../framework/exit.ts";
 import { type Output, visible } from "../framework/output.ts";
-import { counted, sizeText } from "../framework/values.ts";
+import { counted, sizeText, sumOf } from "../../base/mod.ts";
 
 type NodeLoad = Responses.Balance["nodes"][number];
 
@@ -66,7 +67,7 @@ class BalanceApi {
       else if (io.clock.mono() - progressAt >= PATIENCE_MS) {
         throw new CommandFailed(`${problem}. ${afterwards}`, answer instanceof CommandFailed ? answer.exitCode : ExitCode.failed);
       }
-      await new Promise<void>((resolve) => io.timers.after(POLL_MS, resolve));
+      await sleep(io.timers, POLL_MS);
     }
     throw new CommandFailed(`Interrupted. ${afterwards}`, ExitCode.interrupted);
   }
@@ -167,7 +168,7 @@ function removalText({ nodes, obstacles }: Responses.Balance, ids: readonly numb
 }
 
 function movesText({ runningCount, planned, isComplete }: Responses.Balance): string {
-  const bytes = sizeText(planned.reduce((sum, move) => sum + move.bytes, 0));
+  const bytes = sizeText(sumOf(planned, (move) => move.bytes));
   return `${counted(runningCount, "move")} running, ${isComplete ? "" : "at least "}${planned.length} planned (${bytes})`;
 }
 

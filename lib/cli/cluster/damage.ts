@@ -1,4 +1,5 @@
 /** Collects the damage that Barnabas brokers have found in their files, for `barnabas cluster info`. */
+import { sumOf } from "../../base/mod.ts";
 import type { Cluster } from "../../client/mod.ts";
 import type { Deadline } from "../../io/mod.ts";
 import { DescribeLogDirs } from "../../protocol/mod.ts";
@@ -33,8 +34,8 @@ export async function damageOf(cluster: Cluster, nodes: readonly number[], deadl
   );
   const reports = answers.flatMap((answer, at) => answer?.results.map(({ damage }) => ({ ...damage, node: nodes[at]! })) ?? []);
   return {
-    found: reports.reduce((sum, { found }) => sum + found, 0),
-    repaired: reports.reduce((sum, { repaired }) => sum + repaired, 0),
+    found: sumOf(reports, ({ found }) => found),
+    repaired: sumOf(reports, ({ repaired }) => repaired),
     unrepaired: reports.flatMap(({ node, unrepaired }) => unrepaired.map((place) => ({ node, ...place }))),
     unknown: nodes.filter((_, at) => answers[at]?.errorCode !== 0),
   };

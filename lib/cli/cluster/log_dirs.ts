@@ -3,7 +3,7 @@ import { command } from "../framework/declare.ts";
 import { explained } from "../framework/errors.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { errorJson } from "../framework/outcomes.ts";
-import { sizeText } from "../framework/values.ts";
+import { sizeText, sumOf } from "../../base/mod.ts";
 
 export const logDirs = command({
   name: "log-dirs",
@@ -36,7 +36,7 @@ export const logDirs = command({
           size(totalBytes),
           size(usableBytes),
           replicas.length,
-          sizeText(replicas.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
+          sizeText(sumOf(replicas, ({ sizeBytes }) => sizeBytes)),
         ]),
       );
     const replicas = () =>

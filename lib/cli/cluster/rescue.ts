@@ -9,7 +9,7 @@ import { command } from "../framework/declare.ts";
 import { isKafkaError } from "../framework/errors.ts";
 import { CommandFailed, ExitCode } from "../framework/exit.ts";
 import type { Output } from "../framework/output.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 
 /** Time limit for finding out whether another node runs. */
 const PROBE_MS = 2_000;

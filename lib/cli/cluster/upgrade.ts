@@ -1,10 +1,11 @@
 /** `barnabas cluster upgrade` and `barnabas cluster may-stop`: the steps of a rolling upgrade. */
 import type { Responses } from "../../admin/mod.ts";
+import { sleep } from "../../io/mod.ts";
 import { LOCAL_FLAG, openApi, URL_FLAG } from "../http/api.ts";
 import { command } from "../framework/declare.ts";
 import { CheckFailed, UsageError } from "../framework/exit.ts";
 import type { Output } from "../framework/output.ts";
-import { durationText } from "../framework/values.ts";
+import { durationText } from "../../base/mod.ts";
 
 const CHECK_INTERVAL_MS = 500;
 
@@ -87,7 +88,7 @@ The answer reserves nothing: stop one node at a time.`,
       const isPermanent = blocking.some(({ isPermanent }) => isPermanent);
       if (blocking.length > 0 && !isPermanent && io.clock.mono() < until) {
         if (isFirst) out.note(`Waiting. ${blocking[0]!.message}`);
-        await new Promise<void>((resolve) => io.timers.after(CHECK_INTERVAL_MS, resolve));
+        await sleep(io.timers, CHECK_INTERVAL_MS);
         continue;
       }
       const mayStop = blocking.length === 0;

@@ -3,7 +3,7 @@ import type { Responses } from "../../admin/mod.ts";
 import { openApi, URL_FLAG } from "../http/api.ts";
 import { command } from "../framework/declare.ts";
 import { CheckFailed } from "../framework/exit.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 
 type Finding = Responses.Verification["findings"][number];
 

@@ -13,7 +13,7 @@ import { causeOf } from "../framework/errors.ts";
 import { loadFor } from "../serve/serve_settings.ts";
 import { type TarFile, tarOf } from "./tar.ts";
 import { VERSION } from "../../version.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 
 /** Maximum number of characters of each HTTP response to include in the bundle. */
 const ANSWER_CHARS_MAX = 8 * 1024 * 1024;

@@ -3,7 +3,7 @@
  * while a broker uses the directory.
  */
 import type { Io } from "../../io/mod.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 
 export interface DataListing {
   readonly path: string;

@@ -2,7 +2,7 @@
 import type { Context } from "./context.ts";
 import { CommandFailed, UsageError } from "./exit.ts";
 import { visible } from "./output.ts";
-import { counted } from "./values.ts";
+import { counted } from "../../base/mod.ts";
 
 /**
  * Asks the user to confirm an action. The question names the cluster.

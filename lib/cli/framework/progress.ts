@@ -1,7 +1,7 @@
 /** Shows the progress of a long command on one terminal line, with rate and remaining time. Prints nothing without a terminal. */
 import type { Clock } from "../../io/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
-import { counted, durationText, sizeText } from "./values.ts";
+import { counted, durationText, sizeText } from "../../base/mod.ts";
 
 const DRAW_EVERY_MS = 200;
 /** Time over which rates are averaged. */

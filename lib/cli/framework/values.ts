@@ -141,33 +141,10 @@ export function parsePartitions(where: string, text: string): readonly number[] 
   return [...partitions].sort((a, b) => a - b);
 }
 
-/** Formats a size: `1.5 MiB`. */
-export function sizeText(bytes: number): string {
-  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-  let at = 0;
-  while (bytes >= 1024 && at < units.length - 1) [bytes, at] = [bytes / 1024, at + 1];
-  return `${at === 0 ? bytes : bytes.toFixed(bytes < 10 ? 1 : 0)} ${units[at]}`;
-}
-
-/** Formats a duration: `2h 5m`, `12s`, `340ms`. */
-export function durationText(ms: number): string {
-  if (ms < 1000) return `${Math.round(ms)}ms`;
-  const seconds = Math.round(ms / 1000);
-  if (seconds < 60) return `${seconds}s`;
-  const minutes = Math.floor(seconds / 60);
-  if (minutes < 60) return `${minutes}m ${seconds % 60}s`;
-  const hours = Math.floor(minutes / 60);
-  return hours < 48 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
-}
-
 /** Formats a time as ISO 8601 in UTC; `-` for Kafka's -1 (no time). */
 export function timeText(ms: Int64): string {
   return ms < 0 || ms > 8.64e15 ? "-" : new Date(Number(ms)).toISOString();
 }
-
-/** Returns a count with its noun: `1 record`, `12,000 records`. */
-export const counted = (count: number, noun: string): string =>
-  `${Math.round(count).toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
 
 /** Quotes a word for a POSIX shell, if necessary. */
 export const shellWord = (word: string): string => /^[\w.,:=@/+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

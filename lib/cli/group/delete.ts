@@ -4,7 +4,7 @@ import { command } from "../framework/declare.ts";
 import { UsageError } from "../framework/exit.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 import { isShareGroup, offsetsOf } from "./offsets.ts";
 
 const POSITION_IS_LOST = ", so that consumers skip records or read them again";

@@ -8,7 +8,8 @@ import { explained } from "../framework/errors.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { valueOf } from "../framework/outcomes.ts";
 import { chosenPartitions, endsOf, offsetsAt, partitionText } from "../partitions.ts";
-import { counted, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
+import { counted, sumOf } from "../../base/mod.ts";
+import { OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
 import { byPartition, isShareGroup, offsetsOf } from "./offsets.ts";
 
 export const resetOffsets = command({
@@ -100,7 +101,7 @@ async function planned(
 async function confirmSkipping(context: Context, group: string, plan: readonly Step[]): Promise<void> {
   const forward = plan.filter(({ current, next }) => current !== null && next > current);
   if (forward.length === 0) return;
-  const count = forward.reduce((sum, { current, next }) => sum + next - current!, 0);
+  const count = sumOf(forward, ({ current, next }) => next - current!);
   const partitions = listed("partition", forward.map(partitionText));
   await confirm(context, `Make group ${group} skip up to ${counted(count, "record")} that it has not read, in ${partitions}`);
 }

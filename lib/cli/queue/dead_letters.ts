@@ -3,7 +3,8 @@ import type { Responses } from "../../admin/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed } from "../framework/exit.ts";
-import { counted, shellWord, timeText } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
+import { shellWord, timeText } from "../framework/values.ts";
 import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
 import { pathOf, QUEUE_ARGUMENT } from "./queues.ts";
 

@@ -2,7 +2,7 @@
 import type { Responses } from "../../admin/mod.ts";
 import { command } from "../framework/declare.ts";
 import type { Cell, Column, Output } from "../framework/output.ts";
-import { durationText } from "../framework/values.ts";
+import { durationText } from "../../base/mod.ts";
 import { openApi, URL_FLAG } from "../http/api.ts";
 
 export const QUEUE_ARGUMENT = { group: { label: "GROUP", help: "id of the share group", completes: "group" } } as const;

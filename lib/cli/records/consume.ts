@@ -2,6 +2,7 @@
  * `barnabas consume`: prints the existing records, and with --follow also new ones. With a group, commits the offsets of printed records.
  */
 import { type AdminApi, type ConsumerApi, CorruptBatch, type IncomingRecord, type TopicPartition } from "../../client/mod.ts";
+import { partitionKey } from "../../protocol/mod.ts";
 import type { RecordFilter } from "../../search/filter/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { command, type FlagValues } from "../framework/declare.ts";
@@ -16,7 +17,8 @@ import { FetchErrors } from "./fetch_errors.ts";
 import { FORMAT_HELP } from "./format.ts";
 import { Printer, writerOf } from "./printer.ts";
 import { RecordSearch } from "./record_search.ts";
-import { durationText, OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
+import { durationText } from "../../base/mod.ts";
+import { OFFSET_SPEC_FORM, type OffsetSpec, parseOffsetSpec } from "../framework/values.ts";
 
 /** Flags that `search` also has. */
 export const READ_FLAGS = {
@@ -150,17 +152,15 @@ interface Reading {
   readonly unprinted?: Set<string>;
 }
 
-const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}/${partition}`;
-
 function byKey(partitions: readonly TopicPartition[], offsets: readonly number[]): ReadonlyMap<string, number> {
-  return new Map(partitions.map((partition, row) => [keyOf(partition), offsets[row]!]));
+  return new Map(partitions.map((partition, row) => [partitionKey(partition), offsets[row]!]));
 }
 
 async function alone(context: Context, admin: AdminApi, reading: Reading & { readonly from: OffsetSpec }): Promise<void> {
   const { partitions, stops, from, isolation } = reading;
   const starts = await offsetsAt(context, admin, partitions, from, isolation);
   const open = partitions.map((partition, row) => ({ partition, start: starts[row]! }))
-    .filter(({ partition, start }) => stops === null || start < stops.get(keyOf(partition))!);
+    .filter(({ partition, start }) => stops === null || start < stops.get(partitionKey(partition))!);
   if (open.length === 0) return;
   const consumer = await context.clients.consumer({
     // Retention may delete the records at the position. The default, "latest", would then also skip all remaining records.
@@ -266,10 +266,10 @@ function commitsOf({ out }: Context, { printer, stops }: Reading) {
     // Commit the position wherever all received records are printed: it is after transaction markers and aborted records. This includes
     // partitions without records. Otherwise a later run with --from latest would skip records that arrive between the runs.
     const positions = consumer.assignment.flatMap((partition) => {
-      const offset = unprinted.has(keyOf(partition)) ? null : consumer.position(partition);
+      const offset = unprinted.has(partitionKey(partition)) ? null : consumer.position(partition);
       return offset === null ? [] : [{ ...partition, offset }];
     });
-    const offsets = [...new Map([...printer.takeFlushed(), ...positions].map((row) => [keyOf(row), row])).values()];
+    const offsets = [...new Map([...printer.takeFlushed(), ...positions].map((row) => [partitionKey(row), row])).values()];
     if (offsets.length > 0) await consumer.commit(offsets);
   };
   let isCommitFailing = false;
@@ -307,12 +307,13 @@ async function hasFinalAssignment(
   consumer: ConsumerApi,
   partitions: readonly TopicPartition[],
 ): Promise<boolean> {
-  const own = new Set(consumer.assignment.map(keyOf));
-  if (partitions.every((partition) => own.has(keyOf(partition)))) return true;
+  const own = new Set(consumer.assignment.map(partitionKey));
+  if (partitions.every((partition) => own.has(partitionKey(partition)))) return true;
   const { state, members } = valueOf((await admin.describeGroups([group])).get(group)!);
-  const assigned = new Set(members.flatMap(({ assignment }) => assignment.map(keyOf)));
-  const areAllAssigned = partitions.every((partition) => assigned.has(keyOf(partition)));
-  const isOwn = (assignment: readonly TopicPartition[]) => assignment.length === own.size && assignment.every((one) => own.has(keyOf(one)));
+  const assigned = new Set(members.flatMap(({ assignment }) => assignment.map(partitionKey)));
+  const areAllAssigned = partitions.every((partition) => assigned.has(partitionKey(partition)));
+  const isOwn = (assignment: readonly TopicPartition[]) =>
+    assignment.length === own.size && assignment.every((one) => own.has(partitionKey(one)));
   return state === "Stable" && areAllAssigned && members.some(({ assignment }) => isOwn(assignment));
 }
 
@@ -349,15 +350,15 @@ async function read(
       const records = await polled(context, consumer, reading.skipErrors);
       const complete = new Set<string>();
       for (const record of records) {
-        const key = keyOf(record);
+        const key = partitionKey(record);
         if (unprinted.has(key)) continue;
         unprinted.add(key);
         complete.add(key);
         printer.startAt(record);
       }
       for (const record of records) {
-        if (progress.records === count || record.offset >= (stops?.get(keyOf(record)) ?? Infinity)) {
-          complete.delete(keyOf(record));
+        if (progress.records === count || record.offset >= (stops?.get(partitionKey(record)) ?? Infinity)) {
+          complete.delete(partitionKey(record));
           continue;
         }
         if (reading.search?.acceptsKey(record) === false) continue;
@@ -432,8 +433,8 @@ function hasAdvanced(consumer: ConsumerApi, furthest: Map<string, number>): bool
   let advanced = false;
   for (const partition of consumer.assignment) {
     const position = consumer.position(partition) ?? 0;
-    if (position <= (furthest.get(keyOf(partition)) ?? 0)) continue;
-    furthest.set(keyOf(partition), position);
+    if (position <= (furthest.get(partitionKey(partition)) ?? 0)) continue;
+    furthest.set(partitionKey(partition), position);
     advanced = true;
   }
   return advanced;
@@ -443,7 +444,7 @@ function hasAdvanced(consumer: ConsumerApi, furthest: Map<string, number>): bool
 function isDone(consumer: ConsumerApi, stops: ReadonlyMap<string, number>): boolean {
   const reached = consumer.assignment.filter((partition) => {
     const position = consumer.position(partition);
-    return position !== null && position >= (stops.get(keyOf(partition)) ?? 0);
+    return position !== null && position >= (stops.get(partitionKey(partition)) ?? 0);
   });
   consumer.pause(reached);
   return reached.length === consumer.assignment.length;

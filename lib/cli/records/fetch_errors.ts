@@ -2,7 +2,7 @@
 import type { ConsumerApi, ConsumerOptions } from "../../client/mod.ts";
 import type { Clock } from "../../io/mod.ts";
 import { partitionText } from "../partitions.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 
 const LINES_MAX = 5;
 /** Errors that are further apart count as separate failures. A quiet partition stays at the same offset for a long time. */

@@ -5,7 +5,7 @@
 import { type ConsumerApi, type ConsumerOptions, CorruptBatch, type IncomingRecord, type TopicPartition } from "../../client/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { CommandFailed } from "../framework/exit.ts";
-import { durationText } from "../framework/values.ts";
+import { durationText } from "../../base/mod.ts";
 
 export type Isolation = NonNullable<ConsumerOptions["isolation"]>;
 

@@ -12,7 +12,8 @@ import { type Encode, ENCODE_FLAGS, encoderOf } from "./encoding.ts";
 import { unescaped } from "./format.ts";
 import { fileBytes, INPUT_FORMATS, type InputOptions, type InputRecord, recordsOf, recordsOfArguments } from "./input.ts";
 import { SendWindow } from "./window.ts";
-import { counted, invalidTime, parsePairs, parseTime, TIME_FORM } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
+import { invalidTime, parsePairs, parseTime, TIME_FORM } from "../framework/values.ts";
 
 export const produceCommand = command({
   name: "produce",

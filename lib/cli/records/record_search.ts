@@ -3,7 +3,7 @@ import type { IncomingRecord } from "../../client/mod.ts";
 import type { RecordFilter } from "../../search/filter/mod.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { type Output, visible } from "../framework/output.ts";
-import { counted } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
 import { hasSchemaId } from "./decoding.ts";
 
 export class RecordSearch {

@@ -12,7 +12,7 @@ import {
 import { command } from "../framework/declare.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { visibleJson } from "../framework/output.ts";
-import { counted } from "../framework/values.ts";
+import { counted, sumOf } from "../../base/mod.ts";
 import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
 import { jsonLine } from "../records/json_lines.ts";
 import { gapIn, listFiles, SELECTION, type SetAsideFile } from "./files.ts";
@@ -50,7 +50,7 @@ Records of aborted transactions are left out. If a file ends before the end of a
     const choice = flags["open-transactions"];
     const outcomes: Awaited<ReturnType<typeof transactionsIn>>[] = [];
     for (const file of files) outcomes.push(await transactionsIn(api, file));
-    const openCount = outcomes.reduce((sum, { open }) => sum + open.length, 0);
+    const openCount = sumOf(outcomes, ({ open }) => open.length);
     if (openCount > 0 && choice === null) {
       throw new UsageError(`The outcome of ${counted(openCount, "transaction")} is unknown: add "--open-transactions include" or "skip"`);
     }

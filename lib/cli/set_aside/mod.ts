@@ -2,7 +2,8 @@
 import type { Responses } from "../../admin/mod.ts";
 import { command, type CommandGroup } from "../framework/declare.ts";
 import { CommandFailed } from "../framework/exit.ts";
-import { counted, timeText } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
+import { timeText } from "../framework/values.ts";
 import { openApi, URL_FLAG } from "../http/api.ts";
 import { exportRecords } from "./export.ts";
 import { gapIn, listFiles, SELECTION } from "./files.ts";

@@ -3,7 +3,7 @@ import type { Clock } from "../../io/mod.ts";
 import type { HostProcess } from "../../io/real/process.ts";
 import type { Tally } from "../../sim/mod.ts";
 import { number } from "../framework/progress.ts";
-import { counted, durationText } from "../framework/values.ts";
+import { counted, durationText } from "../../base/mod.ts";
 
 const DRAW_EVERY_MS = 200;
 

@@ -17,7 +17,7 @@ import type { Failure, Plan, RunResult, SuiteName } from "../../sim/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { type Command, command } from "../framework/declare.ts";
 import { CommandFailed, ExitCode } from "../framework/exit.ts";
-import { counted, durationText } from "../framework/values.ts";
+import { counted, durationText } from "../../base/mod.ts";
 import { SimLine } from "./line.ts";
 import { commandFor, endlessText, type FailureReport, reportText, type SuiteReport, suiteReport } from "./report.ts";
 import { simulationRequest, type SuiteLoaders, suitesNamed } from "./request.ts";

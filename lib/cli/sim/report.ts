@@ -2,7 +2,7 @@
 import type { RunResult, SuiteName, Tally } from "../../sim/mod.ts";
 import type { Output } from "../framework/output.ts";
 import { number } from "../framework/progress.ts";
-import { counted, durationText } from "../framework/values.ts";
+import { counted, durationText } from "../../base/mod.ts";
 
 export interface FailureReport {
   readonly seed: number;

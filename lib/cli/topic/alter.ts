@@ -3,7 +3,8 @@ import { CHANGE_DETAILS, changeConfigs } from "../config/change.ts";
 import { command } from "../framework/declare.ts";
 import { UsageError } from "../framework/exit.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
-import { counted, parseSettings } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
+import { parseSettings } from "../framework/values.ts";
 
 export const alter = command({
   name: "alter",

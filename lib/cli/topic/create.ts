@@ -1,7 +1,8 @@
 /** `barnabas topic create`: creates topics, or only checks whether they could be created. */
 import { command } from "../framework/declare.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
-import { counted, parseSettings } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
+import { parseSettings } from "../framework/values.ts";
 
 export const create = command({
   name: "create",

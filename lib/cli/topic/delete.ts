@@ -4,7 +4,8 @@ import { command } from "../framework/declare.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
 import { inOrder, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, endsOf, offsetsAt, partitionText, recordCounts, recordsText } from "../partitions.ts";
-import { counted, OFFSET_SPEC_FORM, parseOffsetSpec } from "../framework/values.ts";
+import { counted } from "../../base/mod.ts";
+import { OFFSET_SPEC_FORM, parseOffsetSpec } from "../framework/values.ts";
 
 /** The content of each internal topic, in words for users. */
 const INTERNAL_STATE = new Map([

@@ -1,11 +1,13 @@
 /** `barnabas topic move`, `set-replicas`, `moves` and `cancel-move`: move partitions to other nodes. */
 import type { Responses } from "../../admin/mod.ts";
+import { sleep } from "../../io/mod.ts";
 import { type HttpApi, openApi, URL_FLAG } from "../http/api.ts";
 import { listed } from "../framework/confirm.ts";
 import type { Context } from "../framework/context.ts";
 import { command } from "../framework/declare.ts";
 import { CommandFailed, UsageError } from "../framework/exit.ts";
-import { counted, parseTopicPartitions, sizeText } from "../framework/values.ts";
+import { counted, sizeText, sumOf } from "../../base/mod.ts";
+import { parseTopicPartitions } from "../framework/values.ts";
 
 type Move = Responses.Move;
 type Result = Responses.ChangedMoves["results"][number];
@@ -58,7 +60,7 @@ class Moves {
         out.note(progressOf(left));
         reportAt = io.clock.mono() + REPORT_MS;
       }
-      await new Promise<void>((resolve) => io.timers.after(POLL_MS, resolve, true));
+      await sleep(io.timers, POLL_MS);
     }
   }
 
@@ -96,7 +98,7 @@ const nameOf = ({ topic, partition }: Pick<Move, "topic" | "partition">): string
 const setText = (nodes: readonly number[]): string => nodes.toSorted((a, b) => a - b).join();
 
 function progressOf(moves: readonly Move[]): string {
-  const sum = (name: "totalBytes" | "copiedBytes") => sizeText(moves.reduce((total, move) => total + move[name], 0));
+  const sum = (name: "totalBytes" | "copiedBytes") => sizeText(sumOf(moves, (move) => move[name]));
   const stuck = moves.find(({ obstacle }) => obstacle !== null);
   const why = stuck === undefined ? "" : `. ${nameOf(stuck)} waits: ${stuck.obstacle}`;
   return `${counted(moves.length, "partition")} moving, ${sum("copiedBytes")} of ${sum("totalBytes")} copied${why}`;

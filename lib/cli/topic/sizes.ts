@@ -4,7 +4,7 @@ import type { Position } from "../../client/mod.ts";
 import type { Context } from "../framework/context.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { valueOf } from "../framework/outcomes.ts";
-import { sizeText } from "../framework/values.ts";
+import { sizeText } from "../../base/mod.ts";
 import { sendOverKafka } from "../http/over_kafka.ts";
 
 const EARLIEST_LOCAL: Position = { timestamp: -4 };

@@ -6,7 +6,8 @@ import { CommandFailed } from "../framework/exit.ts";
 import { errorJson, inOrder } from "../framework/outcomes.ts";
 import type { Output } from "../framework/output.ts";
 import { partitionText } from "../partitions.ts";
-import { durationText, timeText } from "../framework/values.ts";
+import { durationText } from "../../base/mod.ts";
+import { timeText } from "../framework/values.ts";
 
 export const describe = command({
   name: "describe",

@@ -8,7 +8,8 @@ import { command } from "../framework/declare.ts";
 import { CommandFailed } from "../framework/exit.ts";
 import { partitionErrors, settle } from "../framework/outcomes.ts";
 import { chosenPartitions, partitionText } from "../partitions.ts";
-import { durationText, timeText } from "../framework/values.ts";
+import { durationText } from "../../base/mod.ts";
+import { timeText } from "../framework/values.ts";
 
 const OLDER_THAN = {
   type: "duration",

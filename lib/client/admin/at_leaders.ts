@@ -1,11 +1,10 @@
 /** Sends requests about partitions to their leaders: one request per broker. Finds the new leader if a partition has moved. */
 import type { Deadline } from "../../io/mod.ts";
+import { partitionKey } from "../../protocol/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import type { Outcome, PartitionOutcome } from "../admin_types.ts";
 import type { Cluster, TopicPartition } from "../types.ts";
 import { eachOutcome, failedWith, noAnswer } from "./outcomes.ts";
-
-export const partitionKey = ({ topic, partition }: TopicPartition): string => `${topic}\0${partition}`;
 
 /** Groups items by topic, as Kafka's requests require. */
 export function byTopic<Item extends TopicPartition>(

@@ -2,12 +2,12 @@
  * Reads and changes the committed offsets of groups. Identifies topics by name instead of id, so that the offsets of a deleted topic can
  * still be changed.
  */
-import { OffsetCommit, OffsetDelete, OffsetFetch, ZERO_UUID } from "../../protocol/mod.ts";
 import { exactOffset, expectNoError, failureOf } from "../errors.ts";
 import { atCoordinator } from "../routes.ts";
 import type { Outcome, PartitionOutcome } from "../admin_types.ts";
 import type { OffsetAndMetadata, TopicPartition } from "../types.ts";
-import { byTopic, partitionKey } from "./at_leaders.ts";
+import { OffsetCommit, OffsetDelete, OffsetFetch, partitionKey, ZERO_UUID } from "../../protocol/mod.ts";
+import { byTopic } from "./at_leaders.ts";
 import type { AdminContext } from "./context.ts";
 import { eachOutcome, noAnswer, outcomeOf } from "./outcomes.ts";
 

@@ -1,8 +1,8 @@
 /** Finds offsets, deletes records up to an offset, and describes active producers. Requests go to the partition leaders. */
-import { DeleteRecords, DescribeProducers, type Int64, ListOffsets } from "../../protocol/mod.ts";
 import type { Outcome, PartitionOutcome, ProducerState } from "../admin_types.ts";
 import type { Position, TopicPartition } from "../types.ts";
-import { atLeaders, byTopic, partitionKey } from "./at_leaders.ts";
+import { DeleteRecords, DescribeProducers, type Int64, ListOffsets, partitionKey } from "../../protocol/mod.ts";
+import { atLeaders, byTopic } from "./at_leaders.ts";
 import type { AdminContext } from "./context.ts";
 import { outcomeOf } from "./outcomes.ts";
 

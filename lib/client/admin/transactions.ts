@@ -2,13 +2,13 @@
  * Lists, describes and aborts transactions. Finds hanging transactions: those that are open in a partition although their coordinator has
  * forgotten them. They block `read_committed` consumers until they are aborted. Source: KIP-664.
  */
-import { DescribeTransactions, InitProducerId, ListTransactions, WriteTxnMarkers } from "../../protocol/mod.ts";
 import { expectNoError, failureOf, KafkaError } from "../errors.ts";
 import type { Outcome, PartitionOutcome, PartitionTransaction, TransactionDescription, TransactionListing } from "../admin_types.ts";
 import type { TopicPartition } from "../types.ts";
 import { atAllCoordinators } from "./at_all_coordinators.ts";
 import { atCoordinators } from "./at_coordinators.ts";
-import { atLeaders, partitionKey } from "./at_leaders.ts";
+import { DescribeTransactions, InitProducerId, ListTransactions, partitionKey, WriteTxnMarkers } from "../../protocol/mod.ts";
+import { atLeaders } from "./at_leaders.ts";
 import type { AdminContext } from "./context.ts";
 import { byName, noAnswer, outcomeOf } from "./outcomes.ts";
 import { describeProducers } from "./records.ts";

@@ -6,10 +6,9 @@
  * - `position`: the next record to return.
  * - `fetchOffset`: the next record to fetch, after all buffered ones.
  */
-import type { Uuid } from "../../protocol/mod.ts";
 import type { Position, TopicPartition } from "../types.ts";
 import type { FetchedBatches, OpenedBatch } from "./fetched_batches.ts";
-import { keyOf } from "./partitions.ts";
+import { partitionKey, type Uuid } from "../../protocol/mod.ts";
 
 /** Leader of a partition according to the latest metadata. */
 export interface Route {
@@ -64,7 +63,7 @@ export class AssignedPartition implements TopicPartition {
   constructor({ topic, partition }: TopicPartition) {
     this.topic = topic;
     this.partition = partition;
-    this.key = keyOf(this);
+    this.key = partitionKey(this);
   }
 
   get position(): number | null {

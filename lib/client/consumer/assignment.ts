@@ -7,7 +7,8 @@ import type { TopicPartition } from "../types.ts";
 import { AssignedPartition } from "./assigned_partition.ts";
 import type { PartitionsByTopic } from "./assignors/types.ts";
 import type { GroupAction } from "./group/group_session.ts";
-import { keyOf, listOf } from "./partitions.ts";
+import { partitionKey } from "../../protocol/mod.ts";
+import { listOf } from "./partitions.ts";
 import type { ConsumerSettings } from "./settings.ts";
 
 type AssignmentAction = GroupAction & { readonly do: "revoke" | "apply" | "fail" };
@@ -33,20 +34,20 @@ export class Assignment {
   }
 
   get(partition: TopicPartition): AssignedPartition | undefined {
-    return this.#partitions.get(keyOf(partition));
+    return this.#partitions.get(partitionKey(partition));
   }
 
   /** Adds partitions. Existing ones keep their state. */
   add(partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) {
-      const key = keyOf(partition);
+      const key = partitionKey(partition);
       if (!this.#partitions.has(key)) this.#partitions.set(key, new AssignedPartition(partition));
     }
   }
 
   remove(partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) {
-      const key = keyOf(partition);
+      const key = partitionKey(partition);
       // Seek before removing the partition: this discards its buffer, and late responses are then ignored.
       this.#partitions.get(key)?.seek("committed");
       this.#partitions.delete(key);

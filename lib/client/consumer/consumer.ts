@@ -23,7 +23,7 @@ import { GroupMember } from "./group/group_member.ts";
 import type { Membership } from "./group/membership.ts";
 import { PositionResolver } from "./position_resolver.ts";
 import { OffsetCommits, type OffsetRow } from "./group/offset_commits.ts";
-import { keyOf } from "./partitions.ts";
+import { partitionKey } from "../../protocol/mod.ts";
 import type { GroupProtocol } from "./group/protocol_choice.ts";
 import { RecordQueue } from "./record_queue.ts";
 import { type ConsumerSettings, consumerSettings } from "./settings.ts";
@@ -129,7 +129,7 @@ export class Consumer implements ConsumerApi {
     }
     this.#mode = "assigned";
     this.#commitScheduler.start();
-    const wanted = new Set(partitions.map(keyOf));
+    const wanted = new Set(partitions.map(partitionKey));
     this.#assignment.remove([...this.#assignment.partitions.values()].filter(({ key }) => !wanted.has(key)));
     this.#assignment.add(partitions);
     this.#positions.wake();
@@ -306,7 +306,7 @@ export class Consumer implements ConsumerApi {
 
   async committed(partitions: readonly TopicPartition[]): Promise<readonly (OffsetAndMetadata | null)[]> {
     const found = await this.#commitScheduler.commits.committed(partitions, this.#deadline("read committed offsets"));
-    return partitions.map((partition) => found.get(keyOf(partition)) ?? null);
+    return partitions.map((partition) => found.get(partitionKey(partition)) ?? null);
   }
 
   offsetsForTransaction(): ReturnType<ConsumerApi["offsetsForTransaction"]> {

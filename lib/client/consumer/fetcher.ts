@@ -5,7 +5,6 @@
  * `bufferBytes`. The total can exceed that limit, because brokers always return at least one whole batch (KIP-74).
  */
 import type { Io, Timer } from "../../io/mod.ts";
-import { AbortedTransactions, errorName, Fetch, type Infer, type KafkaErrorName, type Uuid, ZERO_UUID } from "../../protocol/mod.ts";
 import { failureOf, KafkaError } from "../errors.ts";
 import { backoffMs } from "../retry.ts";
 import type { Cluster } from "../types.ts";
@@ -14,7 +13,16 @@ import { FetchedBatches } from "./fetched_batches.ts";
 import { reportRetry } from "./fetch_retry.ts";
 import { FetchSession, type FetchTarget } from "./fetch_session.ts";
 import type { ConsumerSettings } from "./settings.ts";
-import { keyOf } from "./partitions.ts";
+import {
+  AbortedTransactions,
+  errorName,
+  Fetch,
+  type Infer,
+  type KafkaErrorName,
+  partitionKey,
+  type Uuid,
+  ZERO_UUID,
+} from "../../protocol/mod.ts";
 
 /** First version of Fetch that identifies topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13;
@@ -209,7 +217,7 @@ export class Fetcher {
     for (const { topic, topicId, partitions } of reply.responses) {
       for (const row of partitions) {
         const target = session.target(topic, topicId as Uuid, row.partitionIndex);
-        const partition = target && this.#context.assigned().get(keyOf(target));
+        const partition = target && this.#context.assigned().get(partitionKey(target));
         if (partition === undefined || target === undefined) continue;
         if (row.records !== null && row.records.length > 0) partition.lastResponseNumber = this.#responseCount;
         if (!isCurrent(target, partition)) continue;

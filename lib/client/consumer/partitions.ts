@@ -26,6 +26,3 @@ export function listOf(partitions: PartitionsByTopic): readonly TopicPartition[]
     list.toSorted((a, b) => a - b).map((partition) => ({ topic, partition }))
   );
 }
-
-/** Returns a key for a partition. The key is unique, because topic names cannot contain a slash. */
-export const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}/${partition}`;

@@ -3,7 +3,7 @@
  * `barnabas doctor` share this code. Source: docs/decisions/40_diagnosis.md.
  */
 import { identifyBroker } from "../../client/mod.ts";
-import { type Io, stopIfBroken } from "../../io/mod.ts";
+import { type Io, sleep, stopIfBroken } from "../../io/mod.ts";
 import { addressReport, type Advertised, advertisedIn, type Probe, type ProbedAddress, probeOf } from "./addresses.ts";
 import type { FactCollector } from "../facts/fact_collector.ts";
 import { checkFailed, type Finding, ordered } from "../findings/finding.ts";
@@ -41,7 +41,7 @@ async function diagnose(collector: FactCollector): Promise<Diagnosis> {
   const { io, rules } = collector;
   let facts = await collector.collect();
   if (findingsOf(facts, rules).length > 0) {
-    await new Promise<void>((resolve) => io.timers.after(SETTLE_MS, resolve));
+    await sleep(io.timers, SETTLE_MS);
     facts = await collector.collect();
   }
   const advertised = advertisedIn(facts);

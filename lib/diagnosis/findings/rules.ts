@@ -1,4 +1,5 @@
 /** Turns the facts of a cluster into findings. Pure. The advertised addresses are checked in `addresses.ts`. */
+import { sizeText, sumOf } from "../../base/mod.ts";
 import { type EffectiveSettings, lossOfSettings } from "../../config/mod.ts";
 import { ALLOW_LOSS_CONFIG, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from "../../protocol/mod.ts";
 import { allowLossCommand, isProtectedTopic, ONLY_REPLICA } from "../../state/mod.ts";
@@ -361,7 +362,6 @@ const freeSpace = ({ bucket }: Broker): readonly Fix[] => [
   fix("Or delete all their records now. The space is free a minute later", "barnabas topic delete-records TOPIC --before latest"),
 ];
 
-const sizeText = (bytes: number): string => bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 const spaceText = ({ disk }: Broker): string =>
   disk === null ? "" : `: ${sizeText(disk.usableBytes)} of ${sizeText(disk.totalBytes)} are free`;
 
@@ -618,7 +618,7 @@ function* transactions({ brokers, nodes }: Cluster): Iterable<Finding> {
       ],
     };
   }
-  const count = brokers.reduce((sum, { transactions }) => sum + transactions.long.count, 0);
+  const count = sumOf(brokers, ({ transactions }) => transactions.long.count);
   if (count > 0) {
     const { examples } = sampleOf(brokers.flatMap(({ transactions }) => transactions.long.examples));
     const minutes = LONG_TRANSACTION_MS / 60_000;

@@ -1,5 +1,4 @@
 /** The parts that ShareFetch and ShareAcknowledge have in common: their checks, their acknowledgements and their leader hints. */
-import { ACKNOWLEDGE_TYPES, type ShareAcknowledgeRequest, type Uuid } from "../../protocol/mod.ts";
 import type { Acknowledgement } from "../../state/share/mod.ts";
 import {
   currentLeader,
@@ -12,7 +11,8 @@ import {
   whole,
 } from "../../broker/mod.ts";
 import type { QueueContext } from "../services.ts";
-import { type Acknowledge, keyOf, type PartitionId } from "../types.ts";
+import { ACKNOWLEDGE_TYPES, partitionIdKey, type ShareAcknowledgeRequest, type Uuid } from "../../protocol/mod.ts";
+import type { Acknowledge, PartitionId } from "../types.ts";
 
 type Request = ShareAcknowledgeRequest;
 type Batches = Request["topics"][number]["partitions"][number]["acknowledgementBatches"];
@@ -54,7 +54,7 @@ export async function acknowledgeAll(request: Request, context: QueueContext): P
   for (const { topicId, partitions } of request.topics) {
     for (const { partitionIndex: partition, acknowledgementBatches: batches } of partitions) {
       if (batches.length === 0) continue;
-      const key = keyOf({ topicId, partition });
+      const key = partitionIdKey({ topicId, partition });
       // A partition that occurs twice is refused, because its empty list is.
       rows.set(key, { topicId, partition, batches: rows.has(key) ? [] : batches });
     }

@@ -6,19 +6,20 @@
  * - The response has only batches with acquired records. A large batch without compression is cut down to these.
  * Not used: `min_bytes`, because a job must not wait for others, and `batch_size`, because locks do not depend on batches.
  */
+import { ELEMENT_BYTES, handler, type Outcome, shareFetchError, SUCCESS } from "../../broker/mod.ts";
+import { failed } from "../leader/leader_operations.ts";
+import type { QueueContext, QueueServices } from "../services.ts";
 import {
   errorCode,
   type KafkaErrorName,
+  partitionIdKey,
   SHARE_ACQUIRE_MODES,
   SHARE_SESSION_EPOCHS,
   ShareFetch,
   type ShareFetchRequest,
   type ShareFetchResponse,
 } from "../../protocol/mod.ts";
-import { ELEMENT_BYTES, handler, type Outcome, shareFetchError, SUCCESS } from "../../broker/mod.ts";
-import { failed } from "../leader/leader_operations.ts";
-import type { QueueContext, QueueServices } from "../services.ts";
-import { keyOf, type PartitionId, type Received } from "../types.ts";
+import type { PartitionId, Received } from "../types.ts";
 import { acknowledgeAll, byTopic, invalid, onShareGroup, readDenials, refusalOf } from "./requests.ts";
 import type { ShareSession } from "../sessions.ts";
 
@@ -60,10 +61,12 @@ export const shareFetch = handler<ShareFetchRequest, ShareFetchResponse>({
       isLast ? [] : receive(request, session, context),
     ]);
     if (isLast) await shareSessions.close(session);
-    const rows = new Map([...[...named, ...acknowledged].map((id) => failed(id, SUCCESS)), ...received].map((row) => [keyOf(row), row]));
-    const outcomes = new Map(acknowledged.map((row) => [keyOf(row), row]));
+    const rows = new Map(
+      [...[...named, ...acknowledged].map((id) => failed(id, SUCCESS)), ...received].map((row) => [partitionIdKey(row), row]),
+    );
+    const outcomes = new Map(acknowledged.map((row) => [partitionIdKey(row), row]));
     const fieldsOf = (row: Received) => {
-      const { error, message } = outcomes.get(keyOf(row)) ?? SUCCESS;
+      const { error, message } = outcomes.get(partitionIdKey(row)) ?? SUCCESS;
       return {
         errorCode: errorCode(shareFetchError(row.error)),
         errorMessage: row.message,
@@ -109,9 +112,9 @@ const namedPartitions = ({ topics }: ShareFetchRequest): readonly PartitionId[] 
 function updateSession(session: ShareSession, added: readonly PartitionId[], request: ShareFetchRequest, context: QueueContext): boolean {
   const { controller: { image }, shareSessions } = context.services;
   const { partitions } = session;
-  for (const id of added) partitions.set(keyOf(id), id);
+  for (const id of added) partitions.set(partitionIdKey(id), id);
   for (const { topicId, partitions: forgotten } of request.forgottenTopicsData) {
-    for (const partition of forgotten) partitions.delete(keyOf({ topicId, partition }));
+    for (const partition of forgotten) partitions.delete(partitionIdKey({ topicId, partition }));
   }
   context.holds?.(partitions.size * ELEMENT_BYTES);
   const unknown = () =>
@@ -135,7 +138,7 @@ async function receive(request: ShareFetchRequest, session: ShareSession, contex
     waitMs: waitMsOf(request),
   }, context);
   for (const { topicId, partition, acquired } of received) {
-    if (acquired.length > 0) session.used.set(keyOf({ topicId, partition }), { topicId, partition });
+    if (acquired.length > 0) session.used.set(partitionIdKey({ topicId, partition }), { topicId, partition });
   }
   return [...received, ...all.flatMap((id) => denialOf(id.topicId) === null ? [] : [failed(id, denialOf(id.topicId)!)])];
 }

@@ -5,7 +5,6 @@
  * - The other partitions of an imported topic start at their beginning, because `share.auto.offset.reset` could skip their records.
  */
 import { RECORDS } from "../../config/mod.ts";
-import { CorruptRecords, ExportSharePositions, ImportSharePositions, type KafkaErrorName } from "../../protocol/mod.ts";
 import {
   decodeWindow,
   encodeWindow,
@@ -17,7 +16,8 @@ import {
 } from "../../state/share/mod.ts";
 import { denial, groupWriteError, handler, maySee, onGroup, topicDenial, transferOutcome, whole } from "../../broker/mod.ts";
 import type { QueueContext } from "../services.ts";
-import { keyOf, type PartitionId } from "../types.ts";
+import { CorruptRecords, ExportSharePositions, ImportSharePositions, type KafkaErrorName, partitionIdKey } from "../../protocol/mod.ts";
+import type { PartitionId } from "../types.ts";
 
 /** A window has at most the largest number of locks, and as many waiting records. */
 const UNFINISHED_MAX = 2 * RECORDS.max;
@@ -68,14 +68,16 @@ export const importSharePositions = handler({
       if (topic?.partitions[partition] === undefined) return failure("UNKNOWN_TOPIC_OR_PARTITION", `"${name}-${partition}" does not exist`);
       const [{ topicId }, window] = [topic, checkedWindow(bytes)];
       if (typeof window === "string") return failure("INVALID_REQUEST", `The position in "${name}-${partition}" is invalid: ${window}`);
-      if (!wanted.has(keyOf({ topicId, partition }))) {
-        for (const { partition } of topic.partitions) wanted.set(keyOf({ topicId, partition }), { topicId, partition, window: null });
+      if (!wanted.has(partitionIdKey({ topicId, partition }))) {
+        for (const { partition } of topic.partitions) {
+          wanted.set(partitionIdKey({ topicId, partition }), { topicId, partition, window: null });
+        }
       }
-      wanted.set(keyOf({ topicId, partition }), { topicId, partition, window });
+      wanted.set(partitionIdKey({ topicId, partition }), { topicId, partition, window });
     }
     const progress = await shares.progress(groupId, deadline);
     if (!progress.ok) return failure(progress.error, progress.message);
-    const current = new Map(progress.value?.map((row) => [keyOf(row), row.window]));
+    const current = new Map(progress.value?.map((row) => [partitionIdKey(row), row.window]));
     let isFurther = false;
     const changed = [...wanted].flatMap(([key, { window: imported, ...id }]) => {
       const own = current.get(key);

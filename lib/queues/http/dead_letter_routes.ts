@@ -5,10 +5,10 @@ import { resolveTopicConfig } from "../../config/mod.ts";
 import { SchemaDecoder } from "../../registry/records/mod.ts";
 import { figuresOf, type QueuePartition, type QueueState, unfinishedIn } from "../lag.ts";
 import { JSON_COPIES } from "../../http/mod.ts";
+import { counted } from "../../base/mod.ts";
 import {
   type Api,
   count,
-  counted,
   decodeCursor,
   encodeCursor,
   field,

@@ -1,12 +1,12 @@
 /** The share partitions that this node has in memory. The first fetch of a group opens one, and it closes when it is idle or has a new leader. */
 import type { ShareGroupConfig } from "../../config/mod.ts";
 import { randomUuid } from "../../controller/mod.ts";
-import type { Uuid } from "../../protocol/mod.ts";
 import type { Partition } from "../../replication/types.ts";
 import { refused, type Result } from "../../state/mod.ts";
 import { decodeWindow, noDeliveries, type StoredWindow, windowBelow } from "../../state/share/mod.ts";
 import { kafkaErrorOf, type Leadership, leadershipOf, type Services } from "../../broker/mod.ts";
-import { keyOf, type PartitionId } from "../types.ts";
+import { partitionIdKey, type Uuid } from "../../protocol/mod.ts";
+import type { PartitionId } from "../types.ts";
 import type { OpenPosition, PositionStore } from "./position_store.ts";
 import { NOT_LEADER, type ShareNode, SharePartition } from "./share_partition.ts";
 
@@ -16,7 +16,7 @@ const RECORD_BYTES = 100;
 const EPOCH_MS = 2_000;
 
 const NOT_LED = refused(NOT_LEADER.error, NOT_LEADER.message!);
-const shareKey = (groupId: string, id: PartitionId): string => `${keyOf(id)}/${groupId}`;
+const shareKey = (groupId: string, id: PartitionId): string => `${partitionIdKey(id)}/${groupId}`;
 
 /** Returns the offset up to which a window of this leader epoch is valid. After an election that has lost records, their offsets belong to new ones. */
 export async function keptEnd({ io, controller }: Services, partition: Partition, leaderEpoch: number): Promise<Result<number>> {

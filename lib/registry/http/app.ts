@@ -2,7 +2,7 @@
 import { type Context, Hono } from "hono";
 import { ANONYMOUS, auditChange, type Call, isUnexpected } from "../../broker/mod.ts";
 import { InvariantBroken } from "../../base/mod.ts";
-import { stopIfBroken } from "../../io/mod.ts";
+import { sleep, stopIfBroken } from "../../io/mod.ts";
 import { InvalidSchema } from "../../formats/mod.ts";
 import type { RegistryServices } from "../services.ts";
 import { errorResponse, MEDIA_TYPE, OnWriter, RegistryRequest, type Route, ROUTES, textResponse, UNSUPPORTED_ROUTES } from "../rest/mod.ts";
@@ -101,7 +101,7 @@ async function withRetries(
     // All requests except deletions have the same effect if they run twice.
     if (route.method !== "DELETE" && await isOutcomeUnknown(response)) uncertain = response;
     else if (response.status !== 503) break;
-    await new Promise<void>((resolve) => timers.after(RETRY_BACKOFF_MS, resolve));
+    await sleep(timers, RETRY_BACKOFF_MS);
     response = await attempt();
   }
   if (!response.ok) response = uncertain ?? response;

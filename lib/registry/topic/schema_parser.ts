@@ -2,7 +2,7 @@
  * Parses and compares schemas in short steps, so that many or hostile schemas cannot block the node (decision 31). A parsed schema needs
  * up to 12 MB, so requests that wait do not hold one (decision 75).
  */
-import { type Deadline, type Io, MemoryPool, nextTurn } from "../../io/mod.ts";
+import { type Deadline, type Io, MemoryPool, nextTurn, sleep } from "../../io/mod.ts";
 import { InvalidSchema, loadFormat, type ParsedSchema, type ParseSchema, type SchemaSource, sourceOf } from "../../formats/mod.ts";
 import { hashOf, PARTS, type Registry, type SchemaVersion, type SubjectSchema } from "../state/mod.ts";
 import { busy, SerialQueue } from "./serial_queue.ts";
@@ -60,7 +60,7 @@ export class SchemaParser {
     const { clock, timers } = this.#io;
     return this.#steps.run(deadline, async () => {
       const restMs = this.#restUntil - clock.mono();
-      await (restMs > SHORT_STEP_MS ? new Promise<void>((resolve) => timers.after(restMs, resolve)) : nextTurn(this.#io));
+      await (restMs > SHORT_STEP_MS ? sleep(timers, restMs) : nextTurn(this.#io));
       const startedAt = clock.mono();
       try {
         return work();

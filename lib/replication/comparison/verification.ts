@@ -2,7 +2,7 @@
  * Compares the replicas of a partition, a limited part at a time. Each replica reads the records from its own disk, and repairs the damage
  * that it finds. Only checksums cross the network.
  */
-import type { Deadline, Timers } from "../../io/mod.ts";
+import { type Deadline, sleep, type Timers } from "../../io/mod.ts";
 import type { NodeId, TopicIdPartition } from "../../protocol/mod.ts";
 import type { PartitionImage } from "../../state/mod.ts";
 import type { LogDigest, Storage } from "../../storage/types.ts";
@@ -67,7 +67,7 @@ export async function verifyPart(
   const isBehind = ({ logStartOffset }: LogDigest) => logStartOffset < highestStart;
   // Each replica of a tiered partition frees its own disk.
   if (from === 0 && !id.isTiered && inSync.some(isBehind)) {
-    await new Promise<void>((resolve) => timers.after(FOLLOW_MS, resolve));
+    await sleep(timers, FOLLOW_MS);
     const later = await digestsOf(inSync.map(({ node }) => node), 0, 0);
     if (later.some(isBehind)) findings.push(...otherStarts(later, id.leader));
   }

@@ -1,5 +1,6 @@
 /** Sends the new records of a topic as server-sent events. Each leader has one pending step, which waits for records like a fetch. */
 import type { Caller, Services } from "../../broker/mod.ts";
+import { sleep } from "../../io/mod.ts";
 import type { NodeId } from "../../protocol/mod.ts";
 import type { TopicImage } from "../../state/mod.ts";
 import { Refused, topicNamed } from "../../http/api/mod.ts";
@@ -84,7 +85,7 @@ export class Tail {
     const pauseMs = !this.#isStarted ? 0 : hasFailed ? RETRY_MS : PAUSE_MS;
     const request = { topic: this.#topic, query: this.#query, ranges, waitMs: this.#isStarted && !hasFailed ? WAIT_MS : 0 };
     for (const { partition } of ranges) this.#busy.add(partition);
-    const step = new Promise<void>((resolve) => timers.after(pauseMs, resolve))
+    const step = sleep(timers, pauseMs)
       .then(() => this.#scanner.scanOn(node, request, { caller: this.#caller, deadline: deadlines.in("admin.tail", STEP_MS) }));
     const finish = () => {
       this.#finished.push(step);

@@ -1,4 +1,5 @@
 /** Compares the committed records of the replicas of a partition. Each replica deletes and compacts records on its own schedule. */
+import { sleep } from "../../io/mod.ts";
 import type { RunningNode } from "../../node/mod.ts";
 import {
   AbortedTransactions,
@@ -89,7 +90,7 @@ const comparable = (latest: ReadonlyMap<string, DecodedRecord>): Buffer =>
   Buffer.from([...latest].map(([key, { offset, value }]) => `${offset} ${key} ${value}`).sort().join("\n"));
 
 /** A follower can know that records are committed before they are on its own disk. Until then, a read finds nothing. */
-const waitForSync = ({ services: { io } }: RunningNode): Promise<void> => new Promise((resolve) => io.timers.after(1, resolve));
+const waitForSync = ({ services: { io } }: RunningNode): Promise<void> => sleep(io.timers, 1);
 
 /** Reads all committed batches of a replica from `from` on. */
 export async function batchesOf({ node, log }: Replica, from: number): Promise<readonly Uint8Array[]> {

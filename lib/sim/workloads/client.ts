@@ -3,7 +3,7 @@
  * the process is killed, its pending operations get the outcome `unknown`.
  */
 import { KafkaError } from "../../client/mod.ts";
-import type { Io } from "../../io/mod.ts";
+import { type Io, sleep } from "../../io/mod.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Machine } from "../machine.ts";
 import type { Draws } from "../random.ts";
@@ -93,7 +93,7 @@ export class Client {
 
   /** Waits for a time on the client's own clock, which may run fast or slow. Never resolves if the process ends first. */
   sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.io.timers.after(ms, resolve));
+    return sleep(this.io.timers, ms);
   }
 
   /** Ends the process. Pending operations get an unknown outcome. */

@@ -3,6 +3,7 @@
  * segment files, and continues with the intact entries of the WAL. A lost frame may have had any entry. So an entry is replayed only if
  * leader epochs prove that it belongs to the same history as the log. A log may then be too short, but it never mixes two histories.
  */
+import { partitionIdKey } from "../../protocol/mod.ts";
 import { forEachBatch, lastOffsetOf, leaderEpochOf, readBatchHeader } from "../../protocol/records/mod.ts";
 import type { TopicIdPartition } from "../../protocol/ids.ts";
 import type { StoredLog } from "../log/partition_log.ts";
@@ -18,8 +19,6 @@ interface LogEnd {
   readonly epoch: number;
 }
 
-const keyOf = ({ topicId, partition }: TopicIdPartition): string => `${topicId}/${partition}`;
-
 /** Changes no file of the WAL, and continues in a new one. Skips Raft's entries, because the node copies them from the others. */
 export async function salvage(dependencies: RecoveryDependencies, checkpointFile: CheckpointFile | null): Promise<Recovered> {
   const { io, nodeId, files, raft, fileMs } = dependencies;
@@ -33,15 +32,16 @@ export async function salvage(dependencies: RecoveryDependencies, checkpointFile
   const firstBatches = new Map<string, { readonly baseOffset: number; readonly crc: number }>();
   const nextSequence = await salvageWal(source, from, (frame) => {
     forEachEntry(frame.entries, frame.batches, {
-      logState: (entry) => void (states.add(entry, frame.header.sequence), firstBatches.delete(keyOf(entry))),
+      logState: (entry) => void (states.add(entry, frame.header.sequence), firstBatches.delete(partitionIdKey(entry))),
       log: (entry) =>
-        entry.kind === "append" && (firstBatches.has(keyOf(entry)) || firstBatches.set(keyOf(entry), readBatchHeader(entry.bytes))),
+        entry.kind === "append" &&
+        (firstBatches.has(partitionIdKey(entry)) || firstBatches.set(partitionIdKey(entry), readBatchHeader(entry.bytes))),
       damagedAppend: () => {},
     });
     states.findSwaps(frame);
   });
-  const directories = new Map((await logDirectories(dependencies)).map((directory) => [keyOf(directory), directory]));
-  const savedLogs = new Map(states.restore(dependencies, checkpointFile, true).map((saved) => [keyOf(saved), saved]));
+  const directories = new Map((await logDirectories(dependencies)).map((directory) => [partitionIdKey(directory), directory]));
+  const savedLogs = new Map(states.restore(dependencies, checkpointFile, true).map((saved) => [partitionIdKey(saved), saved]));
   const replay = new Replay(dependencies, false);
   const history = new History(dependencies);
   for (const [key, { topicId, partition }] of new Map<string, TopicIdPartition>([...savedLogs, ...directories])) {
@@ -99,7 +99,7 @@ class History {
 
   /** Call this while the log has exactly the state that the next entry has changed. */
   begin(log: StoredLog): void {
-    this.#ends.set(keyOf(log), { offset: log.logEndOffset, epoch: log.latestEpoch });
+    this.#ends.set(partitionIdKey(log), { offset: log.logEndOffset, epoch: log.latestEpoch });
   }
 
   lostFrames(): void {
@@ -107,7 +107,7 @@ class History {
   }
 
   lostAppend(log: TopicIdPartition): void {
-    this.#ends.delete(keyOf(log));
+    this.#ends.delete(partitionIdKey(log));
   }
 
   /** Calls `replay` if the entry fits its log. */
@@ -116,8 +116,8 @@ class History {
     if (sequence <= (log?.recoveredTo ?? -1)) return;
     if (entry.kind === "append") return this.#continues(entry, log) ? await replay() : undefined;
     if (entry.kind !== "truncate") return await replay();
-    const end = this.#ends.get(keyOf(entry));
-    this.#ends.delete(keyOf(entry));
+    const end = this.#ends.get(partitionIdKey(entry));
+    this.#ends.delete(partitionIdKey(entry));
     // Otherwise the files already have the result, or the log is behind. It is then left as it is, and its next leader compares it.
     if (log === null || end === undefined || end.offset > log.logEndOffset || log.epochAt(end.offset - 1) !== end.epoch) return;
     await replay();
@@ -127,7 +127,7 @@ class History {
   /** Returns whether the entry continues the log. Two logs with the same epoch at an offset are equal up to that offset (KIP-101). */
   #continues(entry: AppendEntry, log: StoredLog | null): boolean {
     const [logEnd, logEpoch] = [log?.logEndOffset ?? 0, log?.latestEpoch ?? -1];
-    const known = this.#ends.get(keyOf(entry));
+    const known = this.#ends.get(partitionIdKey(entry));
     let end = { offset: entry.baseOffset, epoch: known?.offset === entry.baseOffset ? known.epoch : -1 };
     let continues = false;
     forEachBatch(entry.bytes, (at) => {
@@ -135,7 +135,7 @@ class History {
       if (end.offset === logEnd) continues = logEpoch < 0 || logEpoch === end.epoch || logEpoch === epoch;
       end = { offset: lastOffsetOf(entry.bytes, at) + 1, epoch };
     });
-    this.#ends.set(keyOf(entry), end);
+    this.#ends.set(partitionIdKey(entry), end);
     return continues;
   }
 }

@@ -1,7 +1,7 @@
 /** The files of backups under a prefix of a bucket, with one object for each file. */
-import { invariant } from "../../base/mod.ts";
 import type { Deadline, DirectoryEntry, Io, ObjectStore } from "../../io/mod.ts";
-import { sumOf, TransferFailed } from "../copy/types.ts";
+import { invariant, sumOf } from "../../base/mod.ts";
+import { TransferFailed } from "../copy/types.ts";
 import { slicesOf } from "../copy/work.ts";
 import { type BackupFiles, FILE_MS, type Lock } from "./files.ts";
 import { Lease } from "./lease.ts";

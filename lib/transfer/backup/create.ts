@@ -1,6 +1,6 @@
 /** Creates a backup of a running cluster. Apart from the users and the windows of share groups, it needs only Kafka's own APIs. */
 import { type Cluster, KafkaError, type TopicView } from "../../client/mod.ts";
-import { IoFailed } from "../../io/mod.ts";
+import { IoFailed, sleep } from "../../io/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from "../../protocol/mod.ts";
 import { exportUsers } from "../copy/access.ts";
 import { groupIds, readGroups, withinRecords } from "../copy/groups.ts";
@@ -8,7 +8,8 @@ import { brokersOf, openSession, type Session, withNames } from "../copy/session
 import { clusterEntries, ownSettings } from "../copy/settings.ts";
 import { readShareGroup, shareGroupWithin } from "../copy/share_groups.ts";
 import { isCompacted, replicationFactorOf, type TopicSettings, topicSettingsOf } from "../copy/topics.ts";
-import { nameOf, sumOf, TransferFailed, valueOf } from "../copy/types.ts";
+import { sumOf } from "../../base/mod.ts";
+import { nameOf, TransferFailed, valueOf } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
 import { lastCopiesOf, latestCopies } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";
@@ -155,7 +156,7 @@ async function awaitTransactions(run: Run, plans: readonly Plan[], waitMs: numbe
     const waiting = plans.filter((plan) => shortRanges(plan).length > 0);
     if (waiting.length === 0 || clock.mono() >= until) return waiting.flatMap(shortRanges).map(nameOf);
     work.begin("waiting for transactions");
-    await new Promise<void>((resolve) => timers.after(pauseMs, resolve));
+    await sleep(timers, pauseMs);
     await work.map(waiting, (plan) => prepare(run, plan));
   }
 }

@@ -2,7 +2,7 @@
  * A lock in an object store (decision 86). Its holder rewrites an object in `locks/` every few seconds. Another process takes over after it
  * has seen that object unchanged for `LEASE_MS`, and by then the holder has stopped. Their clocks need not agree.
  */
-import { type Deadline, DeadlineExceeded, type Io, IoFailed, listAll, type ObjectStore, type Timer } from "../../io/mod.ts";
+import { type Deadline, DeadlineExceeded, type Io, IoFailed, listAll, type ObjectStore, sleep, type Timer } from "../../io/mod.ts";
 import { TransferFailed } from "../copy/types.ts";
 import { FILE_MS, type Lock, locked } from "./files.ts";
 
@@ -37,7 +37,7 @@ export class Lease implements Lock {
       return [...locks.keys()];
     };
     for (let waitedMs = 0, count = found.size; count > 0 && waitedMs < LEASE_MS; waitedMs += RENEW_MS) {
-      await new Promise<void>((resolve) => io.timers.after(RENEW_MS, resolve));
+      await sleep(io.timers, RENEW_MS);
       count = (await remaining()).length;
     }
     await lease.#renew();

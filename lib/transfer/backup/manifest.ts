@@ -2,7 +2,8 @@
 import type { AccessCopy } from "../copy/access.ts";
 import type { GroupCopy } from "../copy/groups.ts";
 import type { TopicSettings } from "../copy/topics.ts";
-import { type Settings, sumOf } from "../copy/types.ts";
+import { sumOf } from "../../base/mod.ts";
+import type { Settings } from "../copy/types.ts";
 
 /** Number of backups that a directory keeps by default. */
 export const KEEP_DEFAULT = 2;

@@ -4,7 +4,8 @@ import { forEachBatch, isControl, lastOffsetOf, producerIdOf, readBatchHeader } 
 import { type Continuation, continuationOf, type Tail } from "../copy/continuation.ts";
 import { type Anchor, anchorAt, exportPartition, fetchAt, logOf, offsetsAt, READ_UNCOMMITTED } from "../copy/export.ts";
 import type { Session } from "../copy/session.ts";
-import { nameOf, type Place, sumOf, TransferFailed } from "../copy/types.ts";
+import { sumOf } from "../../base/mod.ts";
+import { nameOf, type Place, TransferFailed } from "../copy/types.ts";
 import { type BackupDirectory, DamagedFile } from "./directory.ts";
 import type { PartitionBackup, RecordFile } from "./manifest.ts";
 

@@ -23,7 +23,8 @@ import {
   type TopicSettings,
   topicSettingsOf,
 } from "../copy/topics.ts";
-import { nameOf, type Settings, sumOf, TransferFailed, valueOf } from "../copy/types.ts";
+import { sumOf } from "../../base/mod.ts";
+import { nameOf, type Settings, TransferFailed, valueOf } from "../copy/types.ts";
 import { Work } from "../copy/work.ts";
 import { latestState, selected } from "./catalog.ts";
 import { BackupDirectory, type BackupTask } from "./directory.ts";

@@ -3,18 +3,6 @@
  * a copy.
  */
 import {
-  type AdminContext,
-  atLeaders,
-  expectNoError,
-  failureOf,
-  KafkaError,
-  listOffsets,
-  partitionKey,
-  succeeded,
-  type TopicPartition,
-} from "../../client/mod.ts";
-import type { Deadline } from "../../io/mod.ts";
-import {
   AbortedTransactions,
   baseOffsetOf,
   type BatchHeader,
@@ -27,10 +15,22 @@ import {
   isReplaced,
   offsetOfAnchor,
   originOf,
+  partitionKey,
   readBatchHeader,
   type Uuid,
   wholeBatchAt,
 } from "../../protocol/mod.ts";
+import {
+  type AdminContext,
+  atLeaders,
+  expectNoError,
+  failureOf,
+  KafkaError,
+  listOffsets,
+  succeeded,
+  type TopicPartition,
+} from "../../client/mod.ts";
+import type { Deadline } from "../../io/mod.ts";
 import { type Log, nameOf, type Place, valueOf } from "./types.ts";
 
 export const FETCH_BYTES = 2 * 1024 * 1024;

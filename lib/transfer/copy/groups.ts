@@ -1,5 +1,6 @@
 /** Reads the offsets and settings of groups, and commits offsets in the target. Offsets only move forward. */
-import { partitionKey, type TopicPartition } from "../../client/mod.ts";
+import { partitionKey } from "../../protocol/mod.ts";
+import type { TopicPartition } from "../../client/mod.ts";
 import type { Session } from "./session.ts";
 import { ownSettings } from "./settings.ts";
 import { type Settings, valueOf } from "./types.ts";

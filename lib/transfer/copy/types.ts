@@ -18,9 +18,6 @@ export interface Log {
 
 export const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;
 
-export const sumOf = <Item>(items: readonly Item[], value: (item: Item) => number): number =>
-  items.reduce((sum, item) => sum + value(item), 0);
-
 /** @throws {KafkaError} */
 export function valueOf<T>(outcome: Outcome<T>): T {
   if (!outcome.ok) throw outcome.error;

@@ -1,5 +1,6 @@
 /** Keeps the positions of groups out of the target until it has the records that were committed before them (decision 97). Pure. */
 import type { TopicView } from "../../client/mod.ts";
+import { partitionIdKey } from "../../protocol/mod.ts";
 import type { GroupCopy } from "../copy/groups.ts";
 import type { ShareGroupState } from "../copy/share_groups.ts";
 import { nameOf } from "../copy/types.ts";
@@ -18,25 +19,25 @@ export interface Cut extends Positions {
   readonly ends: ReadonlyMap<string, number>;
 }
 
-type Key = Pick<Copy, "topicId" | "partition">;
-
-const keyOf = ({ topicId, partition }: Key): string => `${topicId}/${partition}`;
-const byKey = (copies: readonly Copy[]) => new Map(copies.map((copy) => [keyOf(copy), copy]));
+const byKey = (copies: readonly Copy[]) => new Map(copies.map((copy) => [partitionIdKey(copy), copy]));
 const placesOf = (topics: readonly TopicView[]) =>
   topics.flatMap(({ name: topic, topicId, partitions }) => partitions.map(({ partition }) => ({ topic, topicId, partition })));
 
 /** @param located the copies whose ends were read after the positions. */
 export function cutOf(positions: Positions, located: readonly Copy[]): Cut {
   const copies = byKey(located);
-  return { ...positions, ends: new Map(placesOf(positions.topics).map((one) => [keyOf(one), copies.get(keyOf(one))?.end ?? Infinity])) };
+  return {
+    ...positions,
+    ends: new Map(placesOf(positions.topics).map((one) => [partitionIdKey(one), copies.get(partitionIdKey(one))?.end ?? Infinity])),
+  };
 }
 
 /** Names the partitions for which a cut must wait. Only the current `topics` count, up to their current ends. */
 export function awaitedBy({ ends }: Cut, topics: readonly TopicView[], located: readonly Copy[]): readonly string[] {
   const copies = byKey(located);
   return placesOf(topics).filter((place) => {
-    const { start = 0, position = null, end = Infinity } = copies.get(keyOf(place)) ?? {};
-    return Math.max(start, position ?? 0) < Math.min(ends.get(keyOf(place)) ?? 0, end);
+    const { start = 0, position = null, end = Infinity } = copies.get(partitionIdKey(place)) ?? {};
+    return Math.max(start, position ?? 0) < Math.min(ends.get(partitionIdKey(place)) ?? 0, end);
   }).map(nameOf);
 }
 

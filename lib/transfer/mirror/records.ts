@@ -1,5 +1,4 @@
 /** Copies records: fetches many partitions of the source in one request, and imports each into the target. */
-import { type AdminContext, atLeaders, byTopic, type Outcome, outcomeOf, partitionKey } from "../../client/mod.ts";
 import {
   baseOffsetOf,
   errorCode as codeOf,
@@ -9,13 +8,16 @@ import {
   LOG_OVERHEAD_BYTES,
   MAGIC_V2,
   offsetOfAnchor,
+  partitionKey,
   readMagic,
   type Uuid,
   wholeBatchAt,
 } from "../../protocol/mod.ts";
+import { type AdminContext, atLeaders, byTopic, type Outcome, outcomeOf } from "../../client/mod.ts";
 import { batchAt, converted, FETCH_BYTES, type Fetched, READ_COMMITTED, topicsIn } from "../copy/export.ts";
 import { appendAt, appendsOf, isAtOtherOffset } from "../copy/import.ts";
-import { nameOf, sumOf, valueOf } from "../copy/types.ts";
+import { sumOf } from "../../base/mod.ts";
+import { nameOf, valueOf } from "../copy/types.ts";
 import { slicesOf } from "../copy/work.ts";
 import { DIFFERENT, OWN_RECORDS_ADVICE } from "./positions.ts";
 import { attempt, type Copy, type Round, stop } from "./round.ts";

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
+import { durationText, sizeText } from "../../../lib/base/mod.ts";
 import { UsageError } from "../../../lib/cli/framework/exit.ts";
 import * as values from "../../../lib/cli/framework/values.ts";
 
@@ -68,12 +69,12 @@ test("parsePairs() splits at the first equals sign", () => {
 test("durationText() and sizeText() return text that the parsers accept, with little rounding", () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 49 }), (bytes) => {
-      const read = values.parseSize(values.sizeText(bytes))!;
+      const read = values.parseSize(sizeText(bytes))!;
       expect(Math.abs(read - bytes)).toBeLessThanOrEqual(Math.max(1, bytes * 0.06));
     }),
     { examples: [[1023], [1024], [0]] },
   );
-  expect([0, 999, 1000, 61_000, 3_660_000, 200_000_000].map(values.durationText)).toEqual([
+  expect([0, 999, 1000, 61_000, 3_660_000, 200_000_000].map(durationText)).toEqual([
     "0ms",
     "999ms",
     "1s",

@@ -1,7 +1,8 @@
 /** Describes the positions that a consumer group loses when its offsets are deleted or reset. */
 import { type Call, NODE_CALLER, type PartitionName, type Services } from "../../../broker/mod.ts";
 import type { QueueState } from "../../../queues/mod.ts";
-import { committedOf, counted, topicsText } from "../../../http/api/mod.ts";
+import { counted, sumOf } from "../../../base/mod.ts";
+import { committedOf, topicsText } from "../../../http/api/mod.ts";
 import type { ResetStep } from "./reset.ts";
 
 /** Returns null if the group has none of the offsets. Also counts offsets in topics that the caller may not describe. */
@@ -31,8 +32,8 @@ export function lossOfReset(services: Services, groupId: string, steps: readonly
   const shifts = steps.flatMap(({ topic, before, after }) => before === null ? [] : [{ topic, by: after - Number(before) }])
     .filter(({ by }) => by !== 0);
   if (shifts.length === 0) return null;
-  const skipped = shifts.reduce((sum, { by }) => sum + Math.max(0, by), 0);
-  const repeated = shifts.reduce((sum, { by }) => sum + Math.max(0, -by), 0);
+  const skipped = sumOf(shifts, ({ by }) => Math.max(0, by));
+  const repeated = sumOf(shifts, ({ by }) => Math.max(0, -by));
   const effects = [
     ...skipped > 0 ? [`skip ${counted(skipped, "record")} that they have not processed`] : [],
     ...repeated > 0 ? [`read ${counted(repeated, "record")} again`] : [],

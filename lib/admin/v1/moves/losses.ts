@@ -1,7 +1,8 @@
 /** Describes the replicas that moves and removals of nodes delete. */
 import type { NodeId } from "../../../protocol/mod.ts";
 import { type MetadataImage, refusalOfRemoval, targetReplicas } from "../../../state/mod.ts";
-import { counted, someOf } from "../../../http/api/mod.ts";
+import { counted } from "../../../base/mod.ts";
+import { someOf } from "../../../http/api/mod.ts";
 
 interface WantedMove {
   readonly topic: string;

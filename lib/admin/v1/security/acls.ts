@@ -14,19 +14,8 @@ import {
   WILDCARD,
 } from "../../../protocol/mod.ts";
 import type { Deadline } from "../../../io/mod.ts";
-import {
-  type Api,
-  counted,
-  field,
-  flag,
-  nextCursor,
-  onCluster,
-  orNull,
-  pageByText,
-  pageQuery,
-  Refused,
-  someOf,
-} from "../../../http/api/mod.ts";
+import { counted } from "../../../base/mod.ts";
+import { type Api, field, flag, nextCursor, onCluster, orNull, pageByText, pageQuery, Refused, someOf } from "../../../http/api/mod.ts";
 import { changeAccess, requireCurrentMetadata } from "./change_access.ts";
 
 const tag = "security";

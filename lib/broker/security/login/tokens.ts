@@ -1,7 +1,7 @@
 /** Verifies JSON Web Tokens with the public keys of an identity provider. Source: KIP-768, RFC 7519, RFC 8725. */
 import type { JWTVerifyGetKey } from "jose";
 import type { TokenRules } from "../../../config/mod.ts";
-import { type Deadline, type Io, IoFailed } from "../../../io/mod.ts";
+import { type Deadline, type Io, IoFailed, sleep } from "../../../io/mod.ts";
 import { logOf } from "../../../telemetry/mod.ts";
 import { type TokenUser, userOf } from "./claims.ts";
 
@@ -72,7 +72,7 @@ export class TokenVerifier {
   async #request(): Promise<void> {
     const { clock, deadlines, net, timers } = this.#io;
     const waitMs = this.#loadedAt + LOAD_INTERVAL_MS - clock.mono();
-    if (waitMs > 0) await new Promise<void>((resolve) => timers.after(waitMs, resolve));
+    if (waitMs > 0) await sleep(timers, waitMs);
     const { createLocalJWKSet } = await import("jose");
     try {
       const response = await net.fetch(new Request(this.#rules.keysUrl), deadlines.in("load keys", LOAD_MS));

@@ -6,13 +6,12 @@
 import type { Deadline, Io, Timer } from "../../../io/mod.ts";
 import { logOf } from "../../../telemetry/mod.ts";
 import { failureOf, KafkaError } from "../../errors.ts";
-import type { KafkaErrorName } from "../../../protocol/mod.ts";
 import type { ConsumerApi } from "../../types.ts";
 import type { AssignedPartition } from "../assigned_partition.ts";
 import type { Assignment } from "../assignment.ts";
 import type { Membership } from "./membership.ts";
 import type { Committer, OffsetCommits, OffsetRow } from "./offset_commits.ts";
-import { keyOf } from "../partitions.ts";
+import { type KafkaErrorName, partitionKey } from "../../../protocol/mod.ts";
 import type { ConsumerSettings } from "../settings.ts";
 
 export interface CommitSchedulerContext {
@@ -73,7 +72,8 @@ export class CommitScheduler {
       group: { groupId: settings.groupId, ...member?.committer },
       offsets: this.#processedOffsets(owned.values(), true),
       // A partition that is assigned again is a new object, and is read again from its committed offset.
-      isStillAssigned: (partition) => owned.has(keyOf(partition)) && assignment.get(partition) === owned.get(keyOf(partition)),
+      isStillAssigned: (partition) =>
+        owned.has(partitionKey(partition)) && assignment.get(partition) === owned.get(partitionKey(partition)),
     };
   }
 

@@ -6,9 +6,9 @@
  *
  * Source: Kafka's consumer group protocol, KIP-394 (member id required), KIP-345 (static members), KIP-429 (cooperative), KIP-814.
  */
-import type { KafkaErrorName } from "../../../protocol/mod.ts";
 import type { AssignorMember, Claims, GroupAssignment, PartitionsByTopic } from "../assignors/types.ts";
-import { keyOf, listOf, union, without } from "../partitions.ts";
+import { type KafkaErrorName, partitionKey } from "../../../protocol/mod.ts";
+import { listOf, union, without } from "../partitions.ts";
 
 /** The consumer's view of a group member's state machine. Tells the consumer which rebalance callback to run or which error to throw. */
 export interface MemberSession {
@@ -345,9 +345,9 @@ export class GroupSession implements MemberSession {
  */
 function withholdsPartitions(members: readonly AssignorMember[], assignment: GroupAssignment): boolean {
   const wanted = new Set(members.flatMap(({ subscription }) => subscription.topics));
-  const assignedKeys = new Set([...assignment.values()].flatMap((topics) => listOf(topics).map(keyOf)));
+  const assignedKeys = new Set([...assignment.values()].flatMap((topics) => listOf(topics).map(partitionKey)));
   return members.some(({ subscription: { owned } }) =>
-    listOf(owned).some((partition) => wanted.has(partition.topic) && !assignedKeys.has(keyOf(partition)))
+    listOf(owned).some((partition) => wanted.has(partition.topic) && !assignedKeys.has(partitionKey(partition)))
   );
 }
 

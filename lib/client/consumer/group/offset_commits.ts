@@ -3,11 +3,10 @@
  * epochs), KIP-447 (stable offsets), KIP-709.
  */
 import type { Deadline } from "../../../io/mod.ts";
-import { errorName, type KafkaErrorName, OffsetCommit, OffsetFetch, ZERO_UUID } from "../../../protocol/mod.ts";
 import { exactOffset, expectNoError, failureOf, KafkaError } from "../../errors.ts";
 import { atCoordinator } from "../../routes.ts";
 import type { Cluster, OffsetAndMetadata, TopicPartition } from "../../types.ts";
-import { keyOf } from "../partitions.ts";
+import { errorName, type KafkaErrorName, OffsetCommit, OffsetFetch, partitionKey, ZERO_UUID } from "../../../protocol/mod.ts";
 
 /** Last version of OffsetCommit and OffsetFetch that identifies topics by name. Later versions use ids. */
 const VERSION_MAX = 9;
@@ -91,7 +90,7 @@ export class OffsetCommits {
         for (const { partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode } of rows) {
           expectNoError(errorCode, action);
           if (committedOffset < 0) continue;
-          found.set(keyOf({ topic: name, partition: partitionIndex }), {
+          found.set(partitionKey({ topic: name, partition: partitionIndex }), {
             offset: exactOffset(committedOffset, action),
             ...(committedLeaderEpoch >= 0 && { leaderEpoch: committedLeaderEpoch }),
             ...(metadata !== null && metadata !== "" && { metadata }),

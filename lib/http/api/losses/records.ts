@@ -5,7 +5,8 @@ import type { Deadline } from "../../../io/mod.ts";
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } from "../../../protocol/mod.ts";
 import { deletionProblem, type TopicImage } from "../../../state/mod.ts";
 import { type LogStates, logStates } from "../lookups/log_states.ts";
-import { counted, someOf, topicsText } from "./words.ts";
+import { counted } from "../../../base/mod.ts";
+import { someOf, topicsText } from "./words.ts";
 
 const INTERNAL_CONTENT = new Map([
   [OFFSETS_TOPIC, "the committed offsets of all groups"],

@@ -1,10 +1,8 @@
 /** Words that the descriptions of losses share. */
+import { counted } from "../../../base/mod.ts";
 import type { Call, Services } from "../../../broker/mod.ts";
 
 const NAMES_MAX = 5;
-
-/** Returns for example "1 record" or "1,200 records". */
-export const counted = (count: number, noun: string): string => `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
 
 /** Joins the first few items, and counts the others. */
 export function someOf(items: readonly string[], separator = ", "): string {

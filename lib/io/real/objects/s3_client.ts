@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import type { Deadline } from "../../deadline.ts";
 import { IoFailed } from "../../errors.ts";
 import { RunningCalls } from "../../objects/running_calls.ts";
-import { nextTurn } from "../../turns.ts";
+import { nextTurn, sleep } from "../../turns.ts";
 import { realRandom } from "../clock.ts";
 import { isBun } from "../runtime.ts";
 import type { Machine } from "./machine.ts";
@@ -97,7 +97,7 @@ export class S3Client {
       } catch (error) {
         const waitMs = (BACKOFF_MS[attempt] ?? Infinity) * (1 + realRandom.float()) / 2;
         if (!(error instanceof Refusal && error.isTemporary) || clock.mono() + waitMs >= deadline.at) throw error;
-        await new Promise<void>((resolve) => timers.after(waitMs, resolve));
+        await sleep(timers, waitMs);
       }
     }
   }

@@ -17,7 +17,7 @@ export interface Feature {
   addRoutes(api: Api): Promise<void>;
   /** @param metrics is an argument, so that a node loads it only for its first scrape. */
   addMetrics?(scrape: Scrape, metrics: typeof METRICS): Promise<void> | void;
-  /** Returns the fields that the feature adds to the facts of this node. Its `FeatureRules` turn them into findings. */
+  /** Returns the fields that the feature adds to the facts of this node. Its rules in `node/features.ts` turn them into findings. */
   facts?(): Promise<object> | object;
   /** Ends the waits of all requests. Called when the node begins to stop. */
   release?(): void;

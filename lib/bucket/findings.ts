@@ -1,11 +1,11 @@
 /** The findings about the bucket. Pure. */
 import { counted } from "../base/mod.ts";
-import { type FeatureRules, type Finding, fix, type MetadataFacts, nodesText } from "../diagnosis/mod.ts";
+import { type Finding, fix, type MetadataFacts, nodesText, type Rules } from "../diagnosis/mod.ts";
 import type { BucketHealth } from "./types.ts";
 
 export type BucketFacts = BucketHealth & { readonly isController: boolean; readonly hasTieredTopics?: boolean };
 
-export const bucketRules: FeatureRules<Node> = { ofCluster: bucketFindings, notes: bucketNotes };
+export const bucketRules: Rules<Node> = { ofCluster: [bucketFindings], notes: bucketNotes };
 
 interface Node {
   readonly id: number;
@@ -46,7 +46,7 @@ export function bucketNotes(nodes: readonly Node[]): readonly string[] {
   return bucket?.state === "read-only" ? [`This cluster is a copy of ${bucket.url} (--restore-copy). Its changes reach no bucket`] : [];
 }
 
-function* bucketFindings(brokers: readonly Node[]): Iterable<Finding> {
+function* bucketFindings({ brokers }: { readonly brokers: readonly Node[] }): Iterable<Finding> {
   const bucket = bucketOf(brokers);
   if (bucket === undefined) return;
   if (bucket.state !== "read-only") yield* differentUrls(brokers, bucket);

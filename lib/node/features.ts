@@ -3,14 +3,15 @@ import { loadAdmin } from "../admin/mod.ts";
 import type { Services } from "../broker/mod.ts";
 import { bucketFeature, bucketRules } from "../bucket/feature.ts";
 import type { NodeBucket } from "../bucket/mod.ts";
-import { type FeatureRules, History, RecordTimes } from "../diagnosis/mod.ts";
+import { type AnyRules, History, RecordTimes } from "../diagnosis/mod.ts";
 import type { Feature } from "../feature.ts";
 import { queueRules, queuesFeature } from "../queues/mod.ts";
 import { registryFeature, type RegistryServices } from "../registry/mod.ts";
 import { searchFeature } from "../search/mod.ts";
 import type { StartAttempt } from "./start_attempt.ts";
 
-export const FEATURE_RULES: readonly FeatureRules[] = [queueRules, bucketRules];
+/** The rules for findings. They exist before the features, because a node that cannot start still judges the facts of other nodes. */
+export const FEATURE_RULES: readonly AnyRules[] = [queueRules, bucketRules];
 
 /** Returns the features in the order in which they close, and the services with those that they add. */
 export function createFeatures(

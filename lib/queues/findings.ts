@@ -1,5 +1,5 @@
 /** The facts and the findings about share groups. */
-import { type FeatureRules, type Finding, fix, type Sample, sampleOf, sampleText, wordOf } from "../diagnosis/mod.ts";
+import { type Finding, fix, type Rules, type Sample, sampleOf, sampleText, wordOf } from "../diagnosis/mod.ts";
 import { localQueueIds } from "./lag.ts";
 import type { QueueServices } from "./services.ts";
 
@@ -14,7 +14,7 @@ export interface QueueFacts {
   readonly fullPartitions: QueueProblems;
 }
 
-export const queueRules: FeatureRules<{ readonly queues: QueueFacts }> = { ofBroker: queueFindings };
+export const queueRules: Rules<{ readonly queues: QueueFacts }> = { ofBroker: [queueFindings] };
 
 export function queueFacts(services: QueueServices): QueueFacts {
   const { shares } = services;

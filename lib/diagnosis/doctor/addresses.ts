@@ -7,7 +7,7 @@
 import type { BrokerIdentity } from "../../client/mod.ts";
 import type { ClusterFacts, ListenerFacts } from "../facts/facts.ts";
 import { type Finding, fix, nodesText } from "../findings/finding.ts";
-import { brokersOf } from "../findings/rules.ts";
+import { brokersOf } from "../findings/cluster.ts";
 
 export interface Advertised extends ListenerFacts {
   readonly node: number;

@@ -7,7 +7,8 @@ import { type Io, sleep, stopIfBroken } from "../../io/mod.ts";
 import { addressReport, type Advertised, advertisedIn, type Probe, type ProbedAddress, probeOf } from "./addresses.ts";
 import type { FactCollector } from "../facts/fact_collector.ts";
 import { checkFailed, type Finding, ordered } from "../findings/finding.ts";
-import { brokersOf, findingsOf } from "../findings/rules.ts";
+import { brokersOf } from "../findings/cluster.ts";
+import { findingsOf } from "../findings/rules.ts";
 
 export { type Finding, type Fix, fix, nodesText } from "../findings/finding.ts";
 

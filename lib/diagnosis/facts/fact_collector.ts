@@ -5,7 +5,7 @@
 import type { FactExchange } from "../../controller/mod.ts";
 import { type Io, stopIfBroken } from "../../io/mod.ts";
 import { VERSION } from "../../version.ts";
-import type { FeatureRules } from "../findings/rules.ts";
+import type { AnyRules } from "../findings/cluster.ts";
 import { BrokerFactsReader, type BrokerParts } from "./broker_facts.ts";
 import { type ClusterFacts, type NodeFacts, RESTORING } from "./facts.ts";
 
@@ -23,7 +23,7 @@ const ANSWER_MS = 2_000;
 
 export class FactCollector {
   readonly io: Io;
-  readonly rules: readonly FeatureRules[];
+  readonly rules: readonly AnyRules[];
   readonly #settings: { readonly nodeId: number };
   /** Why the start waits before the node has opened its data, or null. */
   startProblem: string | null = null;
@@ -33,7 +33,7 @@ export class FactCollector {
   #broker: BrokerFactsReader | null = null;
 
   /** @param settings the id changes if the node gets one from its cluster. */
-  constructor(io: Io, settings: { readonly nodeId: number }, rules: readonly FeatureRules[] = []) {
+  constructor(io: Io, settings: { readonly nodeId: number }, rules: readonly AnyRules[] = []) {
     this.rules = rules;
     this.io = io;
     this.#settings = settings;

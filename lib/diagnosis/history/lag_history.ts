@@ -1,7 +1,7 @@
 /** The lag of the groups that this node coordinates, for the last hour. Source: docs/decisions/54_history.md. */
 import { localGroup, NODE_CALLER, type PartitionName } from "../../broker/mod.ts";
 import { toNumberOrInfinity, totalLag } from "../../protocol/mod.ts";
-import { type LagSources, offsetsOfGroups, oldestMs, pacer, type Position, positionsOf } from "../lag/positions.ts";
+import { type LagSources, offsetsOfGroups, oldestMs, pacer, positionsOf, type TimedLag } from "../lag/positions.ts";
 import { isIgnored, type Progress, progressAfter, type Trouble, troubleOf } from "../lag/trouble.ts";
 import { KEPT_MS, STEP_MS } from "./samples.ts";
 
@@ -66,7 +66,7 @@ export class LagHistory {
   }
 
   /** Judges current positions of a group, with the help of the samples. Returns one result for each row. */
-  troublesOf(groupId: string, rows: readonly Position[]): readonly (Trouble | null)[] {
+  troublesOf(groupId: string, rows: readonly TimedLag[]): readonly (Trouble | null)[] {
     const { settings } = this.#sources.services;
     const progress = this.#progressOf(groupId, isIgnored(groupId, settings.lagIgnoredGroups) ? [] : rows);
     return rows.map(keyOf).map((key) => progress.has(key) ? troubleOf(progress.get(key)!, settings) : null);
@@ -96,7 +96,7 @@ export class LagHistory {
     const steps = stepsBetweenSamples(ids.length, groups.reduce((sum, [, offsets]) => sum + offsets.length, 0));
     this.#stepsToSkip = steps - 1;
     // Busy groups must not use up the reads. The age at an offset that stands still is read once, and then stays in the cache.
-    const standsStill = (group: number, row: Position) =>
+    const standsStill = (group: number, row: TimedLag) =>
       this.#progress.get(groups[group]![0])?.get(keyOf(row))?.latest.offset === row.committed.offset;
     const positions = await positionsOf(this.#sources, groups.map(([, offsets]) => offsets), READS_MAX, call, standsStill);
     const pace = pacer(services);
@@ -116,7 +116,7 @@ export class LagHistory {
   }
 
   /** Omits partitions without a leader, because no consumer can advance in them. */
-  #progressOf(groupId: string, rows: readonly Position[]): ReadonlyMap<string, Progress> {
+  #progressOf(groupId: string, rows: readonly TimedLag[]): ReadonlyMap<string, Progress> {
     const { services } = this.#sources;
     const atMs = services.io.clock.wall();
     const assigned = this.#assignedIn(groupId);
@@ -133,7 +133,7 @@ export class LagHistory {
     return progress;
   }
 
-  #add(groupId: string, rows: readonly Position[], atMs: number, stepMs: number): void {
+  #add(groupId: string, rows: readonly TimedLag[], atMs: number, stepMs: number): void {
     const series = this.#series.get(groupId) ?? { numbers: [], topics: [], latest: null };
     this.#series.set(groupId, series);
     const lag = totalLag(rows);

@@ -14,7 +14,8 @@ import { nextTurn } from "../../io/mod.ts";
 import { lagOf, toNumberOrInfinity, totalLag } from "../../protocol/mod.ts";
 import type { RecordTimes } from "./record_times.ts";
 
-export interface Position extends PartitionLag {
+/** The lag of a group in one partition, in records and in time. */
+export interface TimedLag extends PartitionLag {
   readonly startOffset: number | null;
   /** Age of the oldest unread record. 0 if there is none, and null if it is unknown. */
   readonly lagMs: number | null;
@@ -65,8 +66,8 @@ export async function positionsOf(
   groups: readonly (readonly Committed[])[],
   readsMax: number,
   call: Call,
-  isUrgent: (group: number, row: Position) => boolean = () => false,
-): Promise<readonly (readonly Position[])[]> {
+  isUrgent: (group: number, row: TimedLag) => boolean = () => false,
+): Promise<readonly (readonly TimedLag[])[]> {
   const pace = pacer(services);
   const names: PartitionName[] = [];
   const indexes = new Map<string, number[]>();
@@ -88,7 +89,7 @@ export async function positionsOf(
     return (await Promise.all(parts)).flat().map((row) => row.ok ? row.value : null);
   };
   const [starts, ends] = await Promise.all([offsetsAt(EARLIEST), offsetsAt(LATEST)]);
-  const all: Position[][] = [];
+  const all: TimedLag[][] = [];
   for (const offsets of groups) {
     all.push(offsets.map(({ topic, partition, committed }) => {
       const at = indexes.get(topic)![partition]!;
@@ -109,9 +110,9 @@ export async function positionsOf(
 }
 
 /** Returns the positions with unread offsets. */
-function inOrderOfReads(groups: readonly (readonly Position[])[], isUrgent: (group: number, row: Position) => boolean): Position[] {
-  const urgent: Position[] = [];
-  const others: Position[] = [];
+function inOrderOfReads(groups: readonly (readonly TimedLag[])[], isUrgent: (group: number, row: TimedLag) => boolean): TimedLag[] {
+  const urgent: TimedLag[] = [];
+  const others: TimedLag[] = [];
   const byLag = groups.map((rows, group) => ({ rows, group, lag: totalLag(rows) ?? 0 })).sort((a, b) => b.lag - a.lag);
   for (const { rows, group } of byLag) {
     const behind = rows.filter(({ lag, startOffset }) => lag !== null && lag > 0 && startOffset !== null);
@@ -124,7 +125,7 @@ function inOrderOfReads(groups: readonly (readonly Position[])[], isUrgent: (gro
 const AGES_MAX = 50_000;
 
 /** Returns the age of a group's oldest unread record, or null without commits or if the age is unknown in any partition. */
-export const oldestMs = (rows: readonly Position[]): number | null =>
+export const oldestMs = (rows: readonly TimedLag[]): number | null =>
   rows.length === 0
     ? null
     : rows.reduce<number | null>((most, { lagMs }) => most === null || lagMs === null ? null : Math.max(most, lagMs), 0);

@@ -45,7 +45,7 @@ export const Verification = z.object({
 }).openapi("Verification");
 
 /** The next part to check: the offsets from `from` to `end` of a partition. */
-interface Position {
+interface ResumePoint {
   readonly topic: string;
   readonly partition: number;
   readonly from: number;
@@ -79,7 +79,7 @@ export function verificationRoutes(api: Api, { services, verifyPart }: AdminCont
     let isFirst = true;
     for (const { topic, position: first } of partitionsFrom(topics, query.cursor === undefined ? null : positionOf(query.cursor))) {
       const id = { topicId: topic.topicId, ...topic.partitions[first.partition]!, isTiered: topic.tiers !== undefined };
-      for (let position: Position | null = first; position !== null; isFirst = false) {
+      for (let position: ResumePoint | null = first; position !== null; isFirst = false) {
         if (!isFirst && (io.clock.mono() >= stopAt || body.findings.length >= FINDINGS_MAX)) {
           return { status: 200, body: { ...body, nextCursor: cursorOf(position) } };
         }
@@ -95,7 +95,7 @@ export function verificationRoutes(api: Api, { services, verifyPart }: AdminCont
 }
 
 /** Yields the partitions in the order of topic names and indexes, beginning at `start`. */
-function* partitionsFrom(topics: readonly TopicImage[], start: Position | null): Iterable<{ topic: TopicImage; position: Position }> {
+function* partitionsFrom(topics: readonly TopicImage[], start: ResumePoint | null): Iterable<{ topic: TopicImage; position: ResumePoint }> {
   for (const topic of topics.filter(({ name }) => start === null || name >= start.topic).sort((a, b) => a.name < b.name ? -1 : 1)) {
     const resumed = topic.name === start?.topic ? start : null;
     for (let partition = resumed?.partition ?? 0; partition < topic.partitions.length; partition++) {
@@ -104,10 +104,10 @@ function* partitionsFrom(topics: readonly TopicImage[], start: Position | null):
   }
 }
 
-const cursorOf = ({ topic, partition, from, end }: Position): string => encodeCursor(`${topic} ${partition} ${from} ${end}`);
+const cursorOf = ({ topic, partition, from, end }: ResumePoint): string => encodeCursor(`${topic} ${partition} ${from} ${end}`);
 
 /** @throws {Refused} for an invalid cursor. */
-function positionOf(cursor: string): Position {
+function positionOf(cursor: string): ResumePoint {
   const [, topic, ...texts] = /^(\S+) (\d+) (\d+) (\d+)$/.exec(decodeCursor(cursor)) ?? [];
   const numbers = texts.map(Number);
   if (topic === undefined || !numbers.every(Number.isSafeInteger)) throw unreadable(cursor);

@@ -2,7 +2,7 @@
 import { z } from "@hono/zod-openapi";
 import { type Call, localGroup } from "../../../broker/mod.ts";
 import { totalLag } from "../../../protocol/mod.ts";
-import { type History, isIgnored, offsetsOfGroups, oldestMs, pacer, type Position, positionsOf, TROUBLES } from "../../../diagnosis/mod.ts";
+import { type History, isIgnored, offsetsOfGroups, oldestMs, pacer, positionsOf, type TimedLag, TROUBLES } from "../../../diagnosis/mod.ts";
 import { figuresOf, type QueueServices, queueStates, queueTopics, unfinishedIn } from "../../../queues/mod.ts";
 import {
   type Api,
@@ -155,7 +155,7 @@ export async function troubledGroups(history: History<QueueServices>, call: Call
   return new Map(groups.flatMap(({ groupId, trouble }) => trouble ? [[groupId, trouble]] : []));
 }
 
-function worstTrouble({ lags }: History, groupId: string, rows: readonly Position[]) {
+function worstTrouble({ lags }: History, groupId: string, rows: readonly TimedLag[]) {
   const troubles = lags.troublesOf(groupId, rows);
   const kind = TROUBLES.find((kind) => troubles.includes(kind));
   if (kind === undefined) return null;

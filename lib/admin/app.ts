@@ -44,9 +44,8 @@ export function adminApp(needs: AdminContext): Hono {
   // Relative redirects keep the path prefix of a proxy.
   app.get("/v1", (context) => context.redirect("v1/docs"));
   app.get("/v1/", (context) => context.redirect("docs"));
-  const paths = [...new Set(app.routes.filter(({ method }) => method === "GET").map(({ path }) => path)), DOCS].filter((path) =>
-    !/^\/(?:v1\/?)?$/.test(path)
-  ).sort();
+  const readable = app.routes.filter(({ method }) => method === "GET").map(({ path }) => path);
+  const paths = [...new Set(readable).difference(new Set(["/", "/v1", "/v1/"])), DOCS].sort();
 
   const v1 = new Lazy(async () => (await import("./v1/app.ts")).v1App(needs));
   app.all("/v1/*", async ({ req, env }) => (await v1.get()).fetch(req.raw, env as RequestEnv));

@@ -13,8 +13,9 @@ function* partitions(cluster: Cluster): Iterable<Finding> {
   // Without a majority, the metadata cannot record which replicas have failed.
   if (metadata === null || lacksMajority(cluster)) return;
   const { leaderless, lost, underMinInSync, underReplicated, fenced } = metadata;
+  const isReady = (id: number) => brokers.some((broker) => broker.id === id && broker.unready.length === 0);
   const bringBack = (nodes: readonly number[]): readonly Fix[] => {
-    const active = nodes.filter((id) => !fenced.includes(id) && brokers.some((broker) => broker.id === id && broker.unready.length === 0));
+    const active = nodes.filter((id) => !fenced.includes(id) && isReady(id));
     const away = nodes.filter((id) => !active.includes(id));
     return [
       ...away.length > 0 ? [fix(`Bring ${nodesText(away)} back: see the other findings`)] : [],

@@ -49,9 +49,7 @@ export class Missing {
 
 /** Returns the number of leading path segments that match the route `pattern`. A placeholder such as `{topic}` matches any segment. */
 function overlap(pattern: readonly string[], segments: readonly string[]): number {
-  let at = 0;
-  while (
-    at < pattern.length && at < segments.length && (pattern[at] === segments[at] || (pattern[at]!.startsWith("{") && segments[at] !== ""))
-  ) at++;
-  return at;
+  const matches = (part: string, segment: string) => part === segment || (part.startsWith("{") && segment !== "");
+  const mismatch = pattern.findIndex((part, at) => at >= segments.length || !matches(part, segments[at]!));
+  return mismatch === -1 ? pattern.length : mismatch;
 }

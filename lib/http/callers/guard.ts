@@ -14,6 +14,7 @@ import { problem } from "../problem.ts";
 const SAFE = new Set(["GET", "HEAD", "OPTIONS"]);
 /** Values of `Sec-Fetch-Site` for requests from our own page or from the address bar. */
 const OWN_SITES = new Set(["same-origin", "none"]);
+const IP_ADDRESS = /^[\d.]+$|:/;
 /** Names of one label, as in Docker Compose, the names of Kubernetes, and the top-level domain for private networks. */
 const PRIVATE_NAME = /^[^.]+$|\.(?:svc|cluster\.local|internal)$/;
 const PROXY_ADVICE = 'Behind a reverse proxy, add its origin, such as https://kafka.example.com, to the setting "admin.origins"';
@@ -43,21 +44,26 @@ export function browserGuard(
     const advertised = [...controller?.image.brokers.values() ?? []].flatMap(({ endpoints }) => endpoints.map((one) => one.host));
     return [...hosts, ...advertised].some((one) => plainName(one) === host);
   };
+  const isKnown = (host: string): boolean => {
+    if (isLoopback(host) || IP_ADDRESS.test(host)) return true;
+    if (listed.some(({ hostname }) => plainName(hostname) === host)) return true;
+    return !onLoopback && (PRIVATE_NAME.test(host) || isOfCluster(host));
+  };
   return async ({ req }, next) => {
     const url = new URL(req.url);
     const host = plainName(url.hostname);
     const origin = req.header("origin");
     const isListed = listed.some((one) => one.origin === origin);
-    const isKnown = () =>
-      isListed || listed.some(({ hostname }) => plainName(hostname) === host) || isLoopback(host) || /^[\d.]+$|:/.test(host) ||
-      (!onLoopback && (PRIVATE_NAME.test(host) || isOfCluster(host)));
     const isWrite = !SAFE.has(req.method);
-    if ((onLoopback || isOpen || (isWrite && origin !== undefined)) && !isKnown()) {
+    const needsKnownHost = onLoopback || isOpen || (isWrite && origin !== undefined);
+    if (needsKnownHost && !isListed && !isKnown(host)) {
       const advice = `To allow this name, add ${url.origin} to the setting "admin.origins"`;
       return problem("host-not-allowed", `"${host}" is not a known name of this node: use its IP address or localhost. ${advice}`);
     }
     const site = req.header("sec-fetch-site");
-    if (isWrite && ((origin !== undefined && !isListed && hostOf(origin) !== url.host) || (site !== undefined && !OWN_SITES.has(site)))) {
+    const isOtherOrigin = () => origin !== undefined && !isListed && hostOf(origin) !== url.host;
+    const isOtherSite = site !== undefined && !OWN_SITES.has(site);
+    if (isWrite && (isOtherOrigin() || isOtherSite)) {
       return problem(
         "origin-not-allowed",
         `Pages of ${

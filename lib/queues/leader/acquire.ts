@@ -68,10 +68,13 @@ export async function acquire(
 ): Promise<void> {
   const isWanted = () => !call.isGone && share.now.mono < call.deadline.at && share.refresh() && share.hasLease;
   let from = 0;
-  for (let reads = 0; reads < READS_MAX && claim.wanted > 0 && !claim.isClosed && size.held < size.granted && isWanted(); reads++) {
+  for (let reads = 0; reads < READS_MAX; reads++) {
+    if (isFull(claim) || size.held >= size.granted) return;
+    if (!isWanted()) return;
     const span = share.next(from);
     if (span === null) return;
-    const maxBytes = Math.min(size.granted - size.held, bytesFor(share, Math.min(claim.wanted, span.last - span.first + 1)));
+    const recordsMax = Math.min(claim.wanted, span.last - span.first + 1);
+    const maxBytes = Math.min(size.granted - size.held, bytesFor(share, recordsMax));
     const reader = share.rules.isCommittedOnly ? "committed" : "consumer";
     let read: PartitionRead;
     try {
@@ -81,29 +84,32 @@ export async function acquire(
       if (error instanceof OffsetOutOfRange) continue;
       throw error;
     }
-    const { bufferRef, chunks, byteLength } = read.records;
     try {
       if (!isWanted()) return;
+      const end = reader === "committed" ? read.lastStableOffset : read.highWatermark;
       // Without a batch, compaction has removed all records up to the end.
-      if (byteLength === 0) {
-        share.window.finish({ first: span.first, last: (reader === "committed" ? read.lastStableOffset : read.highWatermark) - 1 });
-      }
+      if (read.records.byteLength === 0) share.window.finish({ first: span.first, last: end - 1 });
       const before = batches.length;
       from = offerAll(share, claim, read, span.first, batches, size);
-      const added = batches.slice(before);
-      const isShared = added.some(({ buffer }) => chunks.some((chunk) => chunk.buffer === buffer));
-      size.held += isShared ? byteLength : added.reduce((sum, { length }) => sum + length, 0);
-      if (isShared) {
-        bufferRef.retain();
-        call.holdUntilSent(bufferRef);
-      }
+      size.held += hold(batches.slice(before), read, call);
     } finally {
-      bufferRef.release();
+      read.records.bufferRef.release();
     }
     if (size.decoded < DECODED_BYTES_PER_TURN) continue;
     size.decoded = 0;
     await nextTurn(io);
   }
+}
+
+const isFull = (claim: Claim): boolean => claim.isClosed || claim.wanted <= 0;
+
+/** Keeps the buffer of a read until the response is sent, unless all `batches` are copies. Returns the bytes that they occupy. */
+function hold(batches: readonly Uint8Array[], { records: { bufferRef, chunks, byteLength } }: PartitionRead, call: OperationCall): number {
+  const usesBuffer = batches.some(({ buffer }) => chunks.some((chunk) => chunk.buffer === buffer));
+  if (!usesBuffer) return batches.reduce((sum, { length }) => sum + length, 0);
+  bufferRef.retain();
+  call.holdUntilSent(bufferRef);
+  return byteLength;
 }
 
 /** Offers the batches of a read to the window until the claim is full. Returns the offset after the last offered batch. */
@@ -120,7 +126,7 @@ function offerAll(
   for (const chunk of read.records.chunks) {
     forEachBatch(chunk, (at, bytes) => {
       if (size.sent > 0 && size.sent + bytes > size.max) claim.isClosed = true;
-      if (claim.isClosed || claim.wanted <= 0 || size.decoded >= DECODED_BYTES_PER_TURN) return;
+      if (isFull(claim) || size.decoded >= DECODED_BYTES_PER_TURN) return;
       const header = readBatchHeader(chunk, at);
       const span = { first: Math.max(from, header.baseOffset), last: header.baseOffset + header.lastOffsetDelta };
       const wantedBefore = claim.wanted;

@@ -96,6 +96,9 @@ export class Tail {
       for (const { partition } of ranges) this.#busy.delete(partition);
       this.#isStarted = false;
     };
-    return step.then((rows) => this.#isReaderWaiting || rows.every(({ records }) => records.length === 0) ? finish() : drop(), finish);
+    return step.then((rows) => {
+      const hasRecords = rows.some(({ records }) => records.length > 0);
+      return hasRecords && !this.#isReaderWaiting ? drop() : finish();
+    }, finish);
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Lets a node request the facts for a diagnosis from the other nodes. Uses the connections for commands, but needs no Raft leader. The
- * content of the facts is defined in `admin/diagnosis`.
+ * content of the facts is defined in `diagnosis/facts`.
  */
 import { type Deadline, DeadlineExceeded, type Io, stopIfBroken } from "../../io/mod.ts";
 import type { IncomingConnection, OutgoingConnection } from "../../peers/mod.ts";

@@ -69,7 +69,7 @@ const LOSSES: Readonly<Record<string, Case>> = {
   deleteAcls: ["DELETE /acls?principal=User:bob", undefined, 'Deletes 1 ACL: allow User:bob to read topic "tea"'],
   removeNodes: ["POST /removals", { nodes: [3] }, "Removes node 3 for good"],
 };
-/** `history_test.ts` has a hanging transaction, `queues_test.ts` a compacted queue, `tests/system/cli/bucket_test.ts` and `tests/system/bucket/mistakes_test.ts` a bucket, and `tests/system/node/set_aside_test.ts` lost records. */
+/** `history_test.ts` has a hanging transaction, `queues/http_test.ts` a compacted queue, `tests/system/cli/bucket_test.ts` and `tests/system/bucket/mistakes_test.ts` a bucket, and `tests/system/node/set_aside_test.ts` lost records. */
 const TESTED_ELSEWHERE = ["abortHangingTransaction", "redriveDeadLetters", "confirmBucket", "takeOverBucket", "deleteSetAside"];
 
 let cluster: TestCluster;

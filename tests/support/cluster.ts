@@ -9,7 +9,7 @@ import { PEER_PORT, peerAddressOf } from "../../lib/embed/cluster/process_net.ts
 import { createCpu } from "../../lib/io/cpu.ts";
 import { type Address, createDeadlines, type Disk, type Io, type Net } from "../../lib/io/mod.ts";
 import { createMemoryDisk, createMemoryIo, type MemoryDisk } from "../../lib/io/memory/mod.ts";
-import { createRealNet } from "../../lib/io/real/net.ts";
+import { createRealNet } from "../../lib/io/real/net/net.ts";
 import { type BootTopic, type NodeTuning, type RunningNode, startNode } from "../../lib/node/mod.ts";
 import type { MetadataImage } from "../../lib/state/mod.ts";
 import type { LogRing } from "../../lib/telemetry/mod.ts";

@@ -128,7 +128,9 @@ export const hostProcess: HostProcess = {
   },
   getHttp: async (url, timeoutMs, headers = {}, tls, change) => {
     const signal = AbortSignal.timeout(timeoutMs);
-    if (tls && url.startsWith("https:")) return await (await import("./https_get.ts")).getHttps(new URL(url), headers, tls, signal, change);
+    if (tls && url.startsWith("https:")) {
+      return await (await import("./net/https_get.ts")).getHttps(new URL(url), headers, tls, signal, change);
+    }
     const reply = await fetch(url, { ...change, signal, headers, redirect: "manual" });
     return { status: reply.status, text: await reply.text() };
   },

@@ -1,4 +1,4 @@
-/** One end of a simulated connection: the socket of a process. Behaves like the real socket in `lib/io/real/net.ts`. */
+/** One end of a simulated connection: the socket of a process. Behaves like the real socket in `lib/io/real/net/net.ts`. */
 import type { Address, Socket, SocketHandler } from "../../io/mod.ts";
 import type { Draws } from "../random.ts";
 import type { Owner, World } from "../world.ts";

@@ -6,8 +6,8 @@ import { connect, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
 import { type Address, loadCredentials, nextTurn, type TlsClient, type TlsServer } from "../../../lib/io/mod.ts";
 import { deno, isBun, isNode } from "../../../lib/io/real/runtime.ts";
-import { bind } from "../../../lib/io/real/tcp_node.ts";
-import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../../lib/io/real/tls.ts";
+import { bind } from "../../../lib/io/real/net/tcp_node.ts";
+import { HANDSHAKES_PER_TURN, TlsAcceptor } from "../../../lib/io/real/net/tls.ts";
 import { TestAuthority, type TestCertificate } from "../../support/security/certificates.ts";
 import { atEnd, closeAll, dial, End, io, isServed, LOOPBACK, soon } from "../../support/security/tls_setup.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { open } from "node:fs/promises";
 import { promisify } from "node:util";
-import { createFullSync } from "../../../lib/io/real/full_sync.ts";
+import { createFullSync } from "../../../lib/io/real/disk/full_sync.ts";
 
 /** On Linux, F_GETFD takes the place of F_FULLFSYNC. */
 const LINUX = { library: "libc.so.6", errnoSymbol: "__errno_location", command: 1, unsupported: [] };

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { isIP } from "node:net";
-import { defaultGateways, gatewaysIn } from "../../../lib/io/real/gateways.ts";
+import { defaultGateways, gatewaysIn } from "../../../lib/io/real/net/gateways.ts";
 
 const HEAD = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\n";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { HostNames } from "../../../lib/io/real/host_names.ts";
+import { HostNames } from "../../../lib/io/real/net/host_names.ts";
 
 /** Lookups that the test answers. */
 class NameServer {

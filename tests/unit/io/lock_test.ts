@@ -16,7 +16,7 @@ describe("real disk lock()", () => {
       const io = createRealIo({ onFatal });
       const path = join(root, "lock");
       const soon = () => io.deadlines.in("test", 5000);
-      const module = new URL("../../../lib/io/real/lock.ts", import.meta.url).pathname;
+      const module = new URL("../../../lib/io/real/disk/lock.ts", import.meta.url).pathname;
       const script = `const { lockFile } = await import(${JSON.stringify(module)});
         globalThis.held = lockFile(${JSON.stringify(path)}); console.log("locked"); setInterval(() => {}, 1000);`;
       const holder = Bun.spawn([process.execPath, "-e", script], { stdout: "pipe" });

@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from "bun:test";
 import { dlopen } from "bun:ffi";
 import type { Listener, Socket } from "../../../lib/io/mod.ts";
-import { HostNames } from "../../../lib/io/real/host_names.ts";
+import { HostNames } from "../../../lib/io/real/net/host_names.ts";
 import { SocketLimits } from "../../../lib/io/real/libc.ts";
-import { bunTcp } from "../../../lib/io/real/tcp_bun.ts";
-import { nodeTcp } from "../../../lib/io/real/tcp_node.ts";
+import { bunTcp } from "../../../lib/io/real/net/tcp_bun.ts";
+import { nodeTcp } from "../../../lib/io/real/net/tcp_node.ts";
 
 const open: { destroy?(): void; close?(): void }[] = [];
 const accept = (socket: Socket) => {

@@ -13,7 +13,7 @@ import type { Disk } from "../../io.ts";
 import type { ObjectStore, StoredObject } from "../../objects/types.ts";
 import { RunningCalls } from "../../objects/running_calls.ts";
 import { SyncGate } from "../../sync_gate.ts";
-import { createRealDisk } from "../disk.ts";
+import { createRealDisk } from "../disk/disk.ts";
 import { checkKeys, isKey, KEYS_MAX, OBJECT_BYTES_MAX } from "./keys.ts";
 import type { Machine } from "./machine.ts";
 

@@ -5,11 +5,11 @@
 import { createHash, X509Certificate } from "node:crypto";
 import type { Socket as NetSocket } from "node:net";
 import { checkServerIdentity, connect, createServer, type PeerCertificate, type Server, type TLSSocket } from "node:tls";
-import { InvalidCredentials } from "../errors.ts";
-import { altNamesOf, subjectOf } from "../tls/subject.ts";
-import type { TlsClient, TlsCredentials, TlsServer, TlsSession } from "../tls/types.ts";
-import { realClock, realTimers } from "./clock.ts";
-import { deno, isBun, isNode } from "./runtime.ts";
+import { InvalidCredentials } from "../../errors.ts";
+import { altNamesOf, subjectOf } from "../../tls/subject.ts";
+import type { TlsClient, TlsCredentials, TlsServer, TlsSession } from "../../tls/types.ts";
+import { realClock, realTimers } from "../clock.ts";
+import { deno, isBun, isNode } from "../runtime.ts";
 import { isIpAddress, type Secured } from "./tcp.ts";
 import { contextOptions } from "./tls_options.ts";
 import {

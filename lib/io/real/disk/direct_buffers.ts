@@ -2,7 +2,7 @@
  * Memory for direct I/O (O_DIRECT), which writes to the disk without the page cache. The address, the length and the file position of such
  * a write must be multiples of the disk's block size. Measurements: docs/decisions/30.
  */
-import { hugePages } from "./libc.ts";
+import { hugePages } from "../libc.ts";
 
 /** Alignment of direct writes. A multiple of the block size of common disks. */
 export const BLOCK_BYTES = 4096;

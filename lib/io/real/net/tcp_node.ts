@@ -1,14 +1,14 @@
 /** TCP through `node:net`, for Node.js and Deno. Connections with TLS use it on Bun too. */
 import { createConnection, createServer, type LookupFunction, type Server, type Socket as NetSocket } from "node:net";
 import type { Duplex } from "node:stream";
-import { BufferPool } from "../buffers.ts";
-import type { Address, Listener, Socket, SocketHandler, Timer } from "../io.ts";
-import type { TlsSession } from "../tls/types.ts";
-import { realTimers } from "./clock.ts";
-import type { MemoryRelief } from "./garbage.ts";
+import { BufferPool } from "../../buffers.ts";
+import type { Address, Listener, Socket, SocketHandler, Timer } from "../../io.ts";
+import type { TlsSession } from "../../tls/types.ts";
+import { realTimers } from "../clock.ts";
+import type { MemoryRelief } from "../garbage.ts";
 import type { HostNames } from "./host_names.ts";
-import { SocketLimits } from "./libc.ts";
-import { deno, isBun } from "./runtime.ts";
+import { SocketLimits } from "../libc.ts";
+import { deno, isBun } from "../runtime.ts";
 import { type Accept, failed, FREED_BYTES_MIN, KEEP_ALIVE_MS, plainIp, type Secured, type Tcp, tlsFailed } from "./tcp.ts";
 import type { TlsAcceptor } from "./tls.ts";
 

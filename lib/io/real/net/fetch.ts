@@ -1,8 +1,8 @@
 /** Sends small HTTP requests, for example to an identity provider. */
 import { open } from "node:fs/promises";
-import type { Deadline, Deadlines } from "../deadline.ts";
-import { DeadlineExceeded, IoFailed } from "../errors.ts";
-import { readWhole } from "./read_whole.ts";
+import type { Deadline, Deadlines } from "../../deadline.ts";
+import { DeadlineExceeded, IoFailed } from "../../errors.ts";
+import { readWhole } from "../read_whole.ts";
 
 const RESPONSE_BYTES_MAX = 1024 * 1024;
 

@@ -1,7 +1,7 @@
 /** Sends an HTTPS request with the caller's certificates, which `fetch` cannot do on all runtimes. Loaded on first use. */
 import { request } from "node:http";
 import { connect } from "node:net";
-import type { TlsClient } from "../tls/types.ts";
+import type { TlsClient } from "../../tls/types.ts";
 import { connectTls } from "./tls.ts";
 
 /** Sends the request only after the server's certificate was verified. */

@@ -6,14 +6,14 @@
  * A slow sync blocks a pool thread, which can delay unrelated reads by seconds. `SyncGate` therefore limits the number of concurrent syncs.
  */
 import fs from "node:fs";
-import type { Deadline, Deadlines } from "../deadline.ts";
-import type { MemoryRelief } from "./garbage.ts";
-import { IoFailed } from "../errors.ts";
-import type { Disk, DiskFile, OpenOptions, WriteOptions } from "../io.ts";
-import { SyncGate } from "../sync_gate.ts";
+import type { Deadline, Deadlines } from "../../deadline.ts";
+import type { MemoryRelief } from "../garbage.ts";
+import { IoFailed } from "../../errors.ts";
+import type { Disk, DiskFile, OpenOptions, WriteOptions } from "../../io.ts";
+import { SyncGate } from "../../sync_gate.ts";
 import { BLOCK_BYTES, DirectBuffers } from "./direct_buffers.ts";
 import { lockFile } from "./lock.ts";
-import { isBun, isWindows } from "./runtime.ts";
+import { isBun, isWindows } from "../runtime.ts";
 
 /** Maximum number of chunks per system call (IOV_MAX on Linux). */
 const CHUNKS_PER_CALL = 1024;

@@ -2,7 +2,7 @@
  * Reads this machine's default gateways from the kernel's routing table. Inside a container, connections from the host appear to come from
  * a gateway, so the broker uses these addresses to recognize them. Only IPv4 is read, because container ports are published over IPv4.
  */
-import { readProc } from "./proc.ts";
+import { readProc } from "../proc.ts";
 
 const TABLE = "/proc/net/route";
 const DEFAULT_ROUTE = "00000000";

@@ -3,19 +3,19 @@
  * the rest until `onDrain`. The number of connections is limited by the broker's listener, not here.
  */
 import { lookup } from "node:dns/promises";
-import type { Deadline, Deadlines } from "../deadline.ts";
-import { DeadlineExceeded } from "../errors.ts";
-import type { Address, Net } from "../io.ts";
-import type { TlsClient, TlsServer } from "../tls/types.ts";
-import { realClock, realTimers } from "./clock.ts";
-import type { MemoryRelief } from "./garbage.ts";
+import type { Deadline, Deadlines } from "../../deadline.ts";
+import { DeadlineExceeded } from "../../errors.ts";
+import type { Address, Net } from "../../io.ts";
+import type { TlsClient, TlsServer } from "../../tls/types.ts";
+import { realClock, realTimers } from "../clock.ts";
+import type { MemoryRelief } from "../garbage.ts";
 import { defaultGateways } from "./gateways.ts";
 import { HostNames } from "./host_names.ts";
-import { useHttpsResponse } from "./http/messages.ts";
-import { HttpServer } from "./http/server.ts";
-import { SocketLimits } from "./libc.ts";
-import { openFilesLimit } from "./proc.ts";
-import { isBun } from "./runtime.ts";
+import { useHttpsResponse } from "../http/messages.ts";
+import { HttpServer } from "../http/server.ts";
+import { SocketLimits } from "../libc.ts";
+import { openFilesLimit } from "../proc.ts";
+import { isBun } from "../runtime.ts";
 import { type Accept, failed, isIpAddress } from "./tcp.ts";
 import { bunTcp } from "./tcp_bun.ts";
 import { nodeTcp } from "./tcp_node.ts";

@@ -1,8 +1,8 @@
 /** The TCP interface that `net.ts` uses. `tcp_bun.ts` implements it for Bun, and `tcp_node.ts` for Node.js and Deno. */
 import type { Duplex } from "node:stream";
-import { IoFailed } from "../errors.ts";
-import type { Address, Listener, Socket, SocketHandler } from "../io.ts";
-import type { TlsSession } from "../tls/types.ts";
+import { IoFailed } from "../../errors.ts";
+import type { Address, Listener, Socket, SocketHandler } from "../../io.ts";
+import type { TlsSession } from "../../tls/types.ts";
 
 /** Creates the handler of a new connection. */
 export type Accept = (socket: Socket) => SocketHandler;

@@ -8,9 +8,9 @@
 import { spawnSync } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
 import { toNamespacedPath } from "node:path";
-import { IoFailed } from "../errors.ts";
-import { flock } from "./libc.ts";
-import { bunFfi, deno, isBun, isWindows } from "./runtime.ts";
+import { IoFailed } from "../../errors.ts";
+import { flock } from "../libc.ts";
+import { bunFfi, deno, isBun, isWindows } from "../runtime.ts";
 
 /** Flags that lock a file while opening it: UV_FS_O_EXLOCK on Windows, O_EXLOCK and O_NONBLOCK on macOS. */
 const OPEN_LOCKED = isWindows ? 0x1000_0000 : 0x20 | 0x4;

@@ -1,9 +1,9 @@
 /** Converts TLS options to those of `node:tls`. Refuses options that the runtime would ignore. */
 import { constants } from "node:crypto";
 import { getCiphers, type SecureContextOptions } from "node:tls";
-import { InvalidCredentials } from "../errors.ts";
-import type { TlsServer } from "../tls/types.ts";
-import { deno, isBun, runtimeName } from "./runtime.ts";
+import { InvalidCredentials } from "../../errors.ts";
+import type { TlsServer } from "../../tls/types.ts";
+import { deno, isBun, runtimeName } from "../runtime.ts";
 
 const SUITES_1_3 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 /** The suites of TLS 1.2 with forward secrecy and authenticated encryption. */

@@ -2,11 +2,11 @@
 import { X509Certificate } from "node:crypto";
 import type { Socket as NetSocket } from "node:net";
 import { type DetailedPeerCertificate, type SecureContext, type Server, TLSSocket } from "node:tls";
-import { CHAIN_LENGTH_MAX, hasIssuerCycle, type Role, verifyChain, withSameNames } from "../tls/verify.ts";
-import { isVersion3 } from "../tls/subject.ts";
-import type { TlsCredentials } from "../tls/types.ts";
-import { realClock } from "./clock.ts";
-import { deno, isBun } from "./runtime.ts";
+import { CHAIN_LENGTH_MAX, hasIssuerCycle, type Role, verifyChain, withSameNames } from "../../tls/verify.ts";
+import { isVersion3 } from "../../tls/subject.ts";
+import type { TlsCredentials } from "../../tls/types.ts";
+import { realClock } from "../clock.ts";
+import { deno, isBun } from "../runtime.ts";
 
 export const NOT_SIGNED = "the other end's certificate is not signed by a trusted authority";
 export const VERSION_1 = "Deno cannot verify certificates of X.509 version 1. Sign the request again with " +

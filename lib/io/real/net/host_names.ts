@@ -5,7 +5,7 @@
  * Only one lookup runs at a time, because lookups and disk writes share a thread pool. If the name server does not respond, each lookup
  * blocks a thread for ten seconds, and just two such lookups can delay all writes.
  */
-import { realTimers } from "./clock.ts";
+import { realTimers } from "../clock.ts";
 
 /** Returns the IP addresses of a host name. @throws {Error} with a `code` if there are none. */
 export type Lookup = (host: string) => Promise<readonly string[]>;

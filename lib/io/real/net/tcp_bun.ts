@@ -1,8 +1,8 @@
 /** TCP through `Bun.listen` and `Bun.connect`. */
-import type { Address, Socket, SocketHandler } from "../io.ts";
-import type { MemoryRelief } from "./garbage.ts";
+import type { Address, Socket, SocketHandler } from "../../io.ts";
+import type { MemoryRelief } from "../garbage.ts";
 import { HostNames } from "./host_names.ts";
-import { SocketLimits } from "./libc.ts";
+import { SocketLimits } from "../libc.ts";
 import { type Accept, failed, FREED_BYTES_MIN, isIpAddress, KEEP_ALIVE_MS, plainIp, type Tcp } from "./tcp.ts";
 
 /** Maximum number of IP addresses that `dial` tries in parallel for one host name. Bun uses the same limit. */

@@ -55,7 +55,7 @@ export interface Losses {
 
 export const UNDO_SETTING = "bucket.undo.ms";
 
-const defaultsOfSetting = (name: string): readonly string[] => topicSettingByName.get(name)!.synonyms!.map((synonym) => synonym.name);
+const defaultsOfSetting = (name: string): readonly string[] => topicSettingByName.get(name)!.synonyms?.map((synonym) => synonym.name) ?? [];
 
 /** The settings of brokers that `lossesOfChange` reads. */
 export const LOSS_SETTINGS: readonly string[] = [...CLEANUP_SETTINGS.flatMap(defaultsOfSetting), UNDO_SETTING];

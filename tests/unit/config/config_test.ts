@@ -28,6 +28,10 @@ describe("declared settings", () => {
       expect(parseValue(setting, formatValue(setting.default))).toEqual({ ok: true, value: setting.default });
     });
   }
+  test('a topic setting that deletes "even by default" has a broker setting, and is not hidden from the comparison of defaults', () => {
+    const inherited: readonly Setting[] = topicSettings.filter(({ deletes }) => deletes === "even by default");
+    expect(inherited.filter(({ synonyms, hidden }) => synonyms === undefined || hidden)).toEqual([]);
+  });
   test("have Apache Kafka's names, defaults, types and synonyms", () => {
     const file = join(import.meta.dir, "../../support/golden/config/kafka-4.4.0-topic-configs.tsv");
     const golden = readFileSync(file, "utf8").trimEnd().split("\n").slice(1).map((line) => line.split("\t"));

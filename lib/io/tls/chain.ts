@@ -50,7 +50,7 @@ const isRoot = (certificate: X509Certificate, all: readonly X509Certificate[]): 
   issuersOf(certificate, all).includes(certificate) && mayBeSignedBy(certificate, certificate);
 
 /** Returns true also if the runtime does not support the issuer's key or the algorithm. */
-function mayBeSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
+export function mayBeSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
   try {
     const algorithm = oidOf(childrenOf(childrenOf(elementAt(certificate.raw))[1]!)[0]!);
     const keyType = Object.entries(COMMON_SIGNATURES).find(([, pattern]) => pattern.test(algorithm))?.[0];

@@ -2,7 +2,7 @@
  * The names and extensions in a certificate. The subject has the form of Java's `X500Principal.getName()` (RFC 2253), because Kafka's ACLs and mapping
  * rules refer to that text. The runtimes' own texts differ from it and from each other.
  */
-import { childrenOf, type Element, elementAt, integerOf, oidOf } from "./der.ts";
+import { childrenOf, type Element, elementAt, integerOf, oidOf, tagPathsOf } from "./der.ts";
 
 /** Java writes all other attributes, such as the email address, as OID=#HEX. */
 const KEYWORDS: Readonly<Record<string, string>> = {
@@ -34,6 +34,12 @@ const fieldsOf = (certificate: Uint8Array): readonly Element[] =>
 /** @param certificate in DER format. */
 export function subjectOf(certificate: Uint8Array): string {
   return childrenOf(fieldsOf(certificate)[4]!).reverse().map((part) => childrenOf(part).map(attributeText).join("+")).join(",");
+}
+
+/** Returns whether the names of the issuer and the subject contain only the types of values that OpenSSL reads. */
+export function hasReadableNames(certificate: Uint8Array): boolean {
+  const [, , issuer, , subject] = fieldsOf(certificate);
+  return [issuer!, subject!].flatMap(tagPathsOf).every((path) => /^30(?: 31 30 (?:0[36c]|1[2346ce]|30.*))?$/.test(path));
 }
 
 function attributeText(attribute: Element): string {

@@ -3,9 +3,9 @@
  * BoringSSL try only one of the authorities with the same name. Refuses all rules that it does not implement. Source: decision 78.
  */
 import { X509Certificate } from "node:crypto";
-import { dateProblem, isSignedBy } from "./chain.ts";
+import { dateProblem, isSignedBy, mayBeSignedBy } from "./chain.ts";
 import { childrenOf, type Element, elementAt, firstBitsOf, integerOf, oidOf, tagPathsOf } from "./der.ts";
-import { type Extension, extensionsOf, subjectOf, versionOf } from "./subject.ts";
+import { type Extension, extensionsOf, hasReadableNames, subjectOf, versionOf } from "./subject.ts";
 
 /** Number of certificates of the other end that are read. */
 export const CHAIN_LENGTH_MAX = 6;
@@ -113,11 +113,12 @@ function problemOf(certificate: X509Certificate, depth: number, pathLength: numb
   const unknown = extensions.find(({ oid, isCritical }) => isCritical ? !UNDERSTOOD.includes(oid) : CONSTRAINTS.includes(oid));
   const isTrusted = depth === pathLength - 1;
   // A root of version 1 has no extensions that could mark it as an authority.
-  const isOldRoot = isTrusted && versionOf(certificate.raw) === 1 && certificate.subject === certificate.issuer;
+  const isOldRoot = isTrusted && versionOf(certificate.raw) === 1 && isSelfSigned(certificate);
   const isAuthority = isOldRoot || (constraints?.[0]?.tag === TAGS.boolean && integerOf(constraints[0]) !== 0);
   const intermediatesMax = constraints?.filter(({ tag }) => tag === TAGS.integer).map(integerOf)[0] ?? Infinity;
   const rules: readonly (readonly [isMet: boolean, problem: string])[] = [
     [new Set(extensions.map(({ oid }) => oid)).size === extensions.length, "has an extension twice"],
+    [hasReadableNames(certificate.raw), "has a malformed name"],
     [extensions.every(isWellFormed), "has a malformed extension"],
     [unknown === undefined, `has the extension ${unknown?.oid}, which is not supported for authorities with the same name`],
     [hasStrongKey(certificate), "has a weak key"],
@@ -130,6 +131,8 @@ function problemOf(certificate: X509Certificate, depth: number, pathLength: numb
   const broken = rules.find(([isMet]) => !isMet);
   return dateProblem(certificate, nowMs, 0) ?? (broken && `the certificate "${subjectOf(certificate.raw)}" ${broken[1]}`);
 }
+
+const isSelfSigned = (one: X509Certificate): boolean => one.subject === one.issuer && mayBeSignedBy(one, one);
 
 function isWellFormed({ oid, value }: Extension): boolean {
   return !(oid in TAG_PATHS) || tagPathsOf(elementAt(value)).every((path) => TAG_PATHS[oid]!.test(path));

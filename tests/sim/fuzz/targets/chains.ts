@@ -68,8 +68,13 @@ const STRICTER: readonly Stricter[] = [
     applies: (_, { trusted }) => trusted.some((root) => !has("basicConstraints")([root]) && has("keyUsage", "netscapeType")([root])),
   },
   {
+    reason: "A root of version 1 must have signed itself, with exactly its own name",
+    verdict: /is not an authority/,
+    applies: (_, { trusted }) => trusted.some((root) => root.version === 1 && (root.signer !== root.key || root.issuer !== root.name)),
+  },
+  {
     reason: "OpenSSL tolerates some malformed certificates",
-    verdict: /^false$|cannot be read|malformed|is not for a TLS/,
+    verdict: /^false$|cannot be read|malformed|has the extension|is not for a TLS/,
     applies: (all) => all.some(mayBeMalformed),
   },
   {

@@ -14,7 +14,7 @@ const foldersIn = (path: string) =>
 test("tests has a handful of folders, and those of the unit tests mirror lib", () => {
   expect(foldersIn("tests")).toEqual(["compat", "sim", "smoke", "support", "system", "tidy", "unit"]);
   expect(foldersIn("tests/unit").filter((name) => !existsSync(join(root, "lib", name)))).toEqual(
-    ["console", "queues"].filter((name) => !existsSync(join(root, "lib", name))),
+    ["console"],
   );
 });
 

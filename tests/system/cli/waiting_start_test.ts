@@ -6,6 +6,9 @@ import { type BootTopic, type RunningNode, startNode } from "../../../lib/node/m
 import { Machine, Network, PageCacheDisk, World } from "../../../lib/sim/mod.ts";
 import { configureLog } from "../../../lib/telemetry/mod.ts";
 
+// A node loads this module on first use, which would never finish in virtual time.
+await import("../../../lib/bucket/mod.ts");
+
 afterEach(() => resetSync());
 
 const VOTERS = "1@node1:9093,2@node2:9093,3@nowhere:9093";

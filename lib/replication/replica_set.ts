@@ -62,7 +62,6 @@ export class ReplicaSet implements Partitions {
   #hasLostData = false;
   /** Broker epoch of this node's previous process, until this one has registered. Otherwise undefined. */
   #previousEpoch: number | undefined;
-  /** The parts of the metadata that decide whether topics may be tiered, when the topics were last configured. */
   /** Decides whether a topic may begin tiering. Undefined without a bucket. */
   #isBucketReadOnly: boolean | undefined;
 

@@ -148,5 +148,5 @@ test("the suite tiering evicts, merges and reads old records, rescues a cluster,
   const results = [8, 14].map((seed) => tiering.run(tiering.plan(seed)));
   expect(results.map(({ violation }) => violation)).toEqual([null, null]);
   const reached = results.flatMap(({ counts, coverage }) => [...Object.keys(counts), ...coverage.keys()]);
-  expect(reached).toEqual(expect.arrayContaining(["storage.eviction", "bucket.suite.rewrite", "history.searches", "rescued"]));
+  expect(reached).toEqual(expect.arrayContaining(["storage.eviction", "bucket.tier.rewrite", "history.searches", "rescued"]));
 }, 60_000);

@@ -20,6 +20,7 @@ const SETTINGS = {
 export const TOPICS: readonly string[] = ["orders", "payments"];
 /** Address of the HTTP API. */
 const ADMIN = "http://127.0.0.1:8080";
+const POLL_MS = 20;
 
 export interface InMemoryNode {
   readonly fatal: readonly string[];
@@ -68,6 +69,10 @@ export async function startInMemory(): Promise<InMemoryNode> {
       socket.handler = accept!(socket);
       return socket;
     },
-    http: async (path, init) => await serve!(new Request(ADMIN + path, init), { host: "127.0.0.1", port: 50_000 }),
+    async http(path, init) {
+      // The caller leaves soon, which ends a long poll for the jobs of a queue.
+      const closed = AbortSignal.timeout(POLL_MS);
+      return await serve!(new Request(ADMIN + path, init), { host: "127.0.0.1", port: 50_000 }, undefined, closed);
+    },
   };
 }

@@ -74,7 +74,7 @@ export class LoginPort {
     const net = { ...real.net, listen, fetch: async (request: Request) => this.respond(request) };
     const io = this.io = { ...real, clock, timers, deadlines: createDeadlines(clock, timers), net };
     const brokers = new Map([[1, { id: 1, directoryId }]]);
-    const image = this.#image = { index: 1, access: new AccessState(), clusterId: "cluster", brokers };
+    const image = this.#image = { features: new Map(), index: 1, access: new AccessState(), clusterId: "cluster", brokers };
     const onApplied = (listener: () => void) => (this.#onApplied.push(listener), { cancel() {} });
     const controller = { image, onApplied, current: async () => true } as unknown as Services["controller"];
     this.logins = new Logins(io, config, controller);

@@ -61,7 +61,12 @@ test("bucket restore overwrites nothing, and refuses an unknown topic", async ()
 test("lossOfConfirmation() names lost records, also if the bucket cannot be read", async () => {
   const { services } = cluster.node(1);
   const lossOf = (contents: object | null, only: string | null) => {
-    const status = { health: { lostTopicCount: 1 }, restores: [], lackingTopics: [], contents } as unknown as BucketStatus;
+    const status = {
+      health: { lostTopicCount: 1, lackingTopicCount: 0 },
+      restores: [],
+      lackingTopics: [],
+      contents,
+    } as unknown as BucketStatus;
     return lossOfConfirmation(services, status, only, { caller: NODE_CALLER, deadline: services.io.deadlines.in("test", 30_000) });
   };
   const contents = { deletions: [{ topic: "a", kind: "lost" }, { topic: "b", kind: "records" }] };

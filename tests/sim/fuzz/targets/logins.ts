@@ -65,7 +65,10 @@ export const logins: Target = {
     const { connections, budget, apis } = server.stats;
     must(fatal.length === 0, () => fatal.join("; "));
     must(apis.every(({ name, requests }) => name !== "DescribeCluster" || requests.every((count) => count === 0)), "a request was decoded");
-    must(!server.stats.peerEvents.has("unavailable") && apis.every(({ failures }) => failures === 0), "a check has thrown an error");
+    must(
+      !server.stats.peerEvents.has("unavailable") && apis.every(({ failures }) => failures === 0),
+      () => `a check has thrown an error: ${port!.lines.at(-1)}`,
+    );
     must(connections === 0 && budget.heldBytes === 0, `${connections} connections and ${budget.heldBytes} bytes remain`);
   },
 };

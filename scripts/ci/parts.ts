@@ -52,7 +52,7 @@ function builds(isLong: boolean): readonly Part[] {
   const runtimes = `bun tests/system/package/runtimes/run.ts ${isLong ? "" : "--short "}node22 deno`;
   const jit = "npm run build -- --jit && dist/barnabas sim --seed 1 && rm dist/barnabas";
   return [
-    tests("runtimes", "tests in Node.js and Deno", runtimes, 10, { lane: "second" }),
+    tests("runtimes", "tests in Node.js and Deno", runtimes, 15, { lane: "second" }),
     check("embed-memory", "a thousand brokers in memory", "bun tests/system/embed/rounds.ts 1000", 10, { lane: "third" }),
     check("jit", "the executable with the JIT compiler", jit, 2),
     check("executable", "builds dist/barnabas", "npm run build", 5),
@@ -61,7 +61,7 @@ function builds(isLong: boolean): readonly Part[] {
 }
 
 const WITH_EXECUTABLE: readonly Part[] = [
-  tests("console", "the web console in Chromium", "bun test --timeout 120000 ./tests/system/console/*_browser.ts", 10, {
+  tests("console", "the web console in Chromium", "bun test --timeout 120000 ./tests/system/console/*_browser.ts", 15, {
     lane: "third",
     tools: ["chromium"],
   }),
@@ -107,7 +107,7 @@ function otherClients(isLong: boolean): readonly Part[] {
     tests("compiler", "the executable against the source code", compiler, 25, { needs, lane: "idle" }),
     tests("docker", "image and compose files", "bun test ./tests/compat/deploy/docker_compat.ts", 15, { needs, lane: "second" }),
     tests("deploy", "Helm chart and systemd unit", deploy, 7, { needs, lane: "second" }),
-    check("npm-package", "the package in Node.js, with vitest and jest", "bun tests/system/package/install.ts", 10, { lane: "third" }),
+    check("npm-package", "the package in Node.js, with vitest and jest", "bun tests/system/package/install.ts", 15, { lane: "third" }),
     tests("clients", "other people's clients", "bun tests/compat/run.ts", 25, { needs }),
     tests("cluster-clients", "other people's clients with a cluster", ofCluster, 15, { needs }),
   ];

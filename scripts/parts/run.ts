@@ -120,6 +120,6 @@ function timesOf(outcomes: readonly Outcome[]): string {
 
 function failureOf({ part, finished }: Outcome): string {
   const lines = marked(finished!.output).trimEnd().split("\n");
-  const errors = lines.filter((line) => /^\(fail\)|^error:|FOUND|FAILED/.test(line)).slice(0, 20);
+  const errors = lines.filter((line) => /^\(fail\)|^error:|FOUND|FAILED/.test(line) && !line.startsWith("(pass)")).slice(0, 20);
   return ["", `── ${part.name} FAILED: ${finished!.problem ?? "tests failed"}`, ...errors, "   …", ...lines.slice(-25), ""].join("\n");
 }

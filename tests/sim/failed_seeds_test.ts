@@ -29,7 +29,7 @@ for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [SuiteName, readonly
 test("failed_seeds.ts has every simulator seed of docs/internals/track-record.md", async () => {
   const page = await Bun.file(join(import.meta.dir, "../../docs/internals/track-record.md")).text();
   const named = [
-    ...page.matchAll(/barnabas sim (?:--suite (\w+) )?--seed (\d+)/g),
+    ...page.matchAll(/barnabas sim (?:--(?:suite|tier) (\w+) )?--seed (\d+)/g),
     ...page.matchAll(/\b(raft|peers|metadata|storage|broker), seed (\d+)/g),
   ];
   expect(named.length).toBeGreaterThan(5);

@@ -17,6 +17,8 @@ export interface KafkaNode {
   readonly settings?: readonly string[];
 }
 
+const QUICK_JIT = "-XX:TieredStopAtLevel=1";
+
 export const READY = /Kafka Server started/;
 
 /** Formats the data directory. Returns the command that starts the node, which prints `READY` when it serves clients. */
@@ -61,7 +63,18 @@ export async function prepareKafka({ id, directory, port, controllers, heap, set
       "",
     ].join("\n"),
   );
-  await mustRun(["java", "-cp", classPath, "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", properties]);
+  await mustRun([
+    "java",
+    QUICK_JIT,
+    "-cp",
+    classPath,
+    "kafka.tools.StorageTool",
+    "format",
+    "-t",
+    "MkU3OEVBNTcwNTJENDM2Qg",
+    "-c",
+    properties,
+  ]);
   const memory = [
     "-server",
     `-Xms${heap}`,
@@ -70,5 +83,7 @@ export async function prepareKafka({ id, directory, port, controllers, heap, set
     "-XX:MaxGCPauseMillis=20",
     "-XX:InitiatingHeapOccupancyPercent=35",
   ];
-  return ["java", ...memory, `-Dlog4j2.configurationFile=${logging}`, "-cp", classPath, "kafka.Kafka", properties];
+  // A benchmark needs the optimizing compiler. In a test, it only takes processor time.
+  const jit = process.env.NODE_ENV === "test" ? [QUICK_JIT] : [];
+  return ["java", ...memory, ...jit, `-Dlog4j2.configurationFile=${logging}`, "-cp", classPath, "kafka.Kafka", properties];
 }

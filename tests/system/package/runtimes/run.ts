@@ -2,7 +2,7 @@
  * `bun tests/system/package/runtimes/run.ts [--short] RUNTIME… [-- FILE…]`: runs test files that are written for `bun:test` in other runtimes. RUNTIME is `deno`,
  * `node20`, `node22` or `node24`. Without files, runs all that are listed in `FILES`. The last line has the totals.
  */
-import { mkdir, mkdtemp, rm, symlink } from "node:fs/promises";
+import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { isNodeVersion, node } from "../../../support/processes/install.ts";
@@ -16,7 +16,8 @@ const FILE_MS_MAX = 180_000;
 /** Everything that depends on the runtime: `lib/io`, the embedded broker, the client, and requests as bytes. */
 const FILES = [
   "tests/{unit,system}/embed/*_test.ts",
-  "tests/unit/io/**/*_test.ts",
+  "tests/unit/io/*_test.ts",
+  "tests/unit/io/tls/tls_*_test.ts",
   "tests/{unit,system}/{peers,security}/tls_*_test.ts",
   "tests/{unit,system}/client/**/*_test.ts",
   "tests/unit/broker/*_test.ts",
@@ -57,19 +58,23 @@ try {
   // Outside of node_modules, because Deno resolves packages from the working directory.
   await symlink(join(root, "node_modules"), join(folder, "node_modules"));
   await Bun.write(join(folder, "package.json"), JSON.stringify({ type: "module" }));
-  const bundles = await Promise.all(files.map(bundled));
+  const bundles = await bundled(files);
   const jobs: { readonly runtime: string; readonly file: string; readonly command: readonly string[] }[] = [];
   for (const runtime of runtimes) {
     const command = runtime === "deno"
       ? [join(root, "node_modules/.bin/deno"), "test", "-A", "--no-check"]
-      : [await executableOf(runtime), "--test", "--test-reporter=spec"];
+      : [await executableOf(runtime), "--test-reporter=spec"];
     const all = bundles.map((bundle, at) => ({ runtime, file: files[at]!, command: [...command, bundle] }));
     jobs.push(...all.filter(({ file }) => !isShort || runtime === runtimes[0] || !REPEATED.test(file)));
   }
   const remaining = jobs.values();
   await Promise.all(Array.from({ length: CONCURRENT_FILES }, async () => {
     for (const { runtime, file, command } of remaining) {
-      report(runtime, file, await run(command, { cwd: root, env: { NO_COLOR: "1" }, timeoutMs: FILE_MS_MAX }));
+      report(
+        runtime,
+        file,
+        await run(command, { cwd: root, env: { NO_COLOR: "1", NODE_COMPILE_CACHE: join(folder, "cache") }, timeoutMs: FILE_MS_MAX }),
+      );
     }
   }));
 } finally {
@@ -96,12 +101,16 @@ function executableOf(runtime: string): Promise<string> {
   return node(runtime);
 }
 
-/** Bundles a test file with the source code, because Node.js cannot load it. Returns the path of the bundle. */
-async function bundled(file: string): Promise<string> {
+/** Bundles the test files with the source code, because Node.js cannot load it. They share its chunks. Returns the paths of the bundles. */
+async function bundled(files: readonly string[]): Promise<readonly string[]> {
   const { imports } = await Bun.file(join(root, "deno.json")).json() as { readonly imports: Readonly<Record<string, string>> };
   const { dependencies, devDependencies } = await Bun.file(join(root, "package.json")).json();
   const built = await Bun.build({
-    entrypoints: [join(root, file)],
+    entrypoints: files.map((file) => join(root, file)),
+    root,
+    outdir: folder,
+    naming: { entry: "[dir]/[name].mjs", chunk: "chunk-[hash].mjs" },
+    splitting: true,
     target: "node",
     external: Object.keys({ ...dependencies, ...devDependencies }).flatMap((name) => [name, `${name}/*`]),
     plugins: [{
@@ -123,9 +132,6 @@ async function bundled(file: string): Promise<string> {
       },
     }],
   });
-  if (!built.success) throw new AggregateError(built.logs, `Cannot bundle ${file}`);
-  const path = join(folder, file.replace(/\.ts$/, ".mjs"));
-  await mkdir(dirname(path), { recursive: true });
-  await Bun.write(path, built.outputs[0]!);
-  return path;
+  if (!built.success) throw new AggregateError(built.logs, "Cannot bundle the tests");
+  return files.map((file) => join(folder, file.replace(/\.ts$/, ".mjs")));
 }

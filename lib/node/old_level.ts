@@ -8,7 +8,9 @@ export function refuseOldLevel(directory: string, image: MetadataImage): void {
   const level = storedVersionLevel(image);
   if (image.clusterId === ZERO_UUID || level >= VERSION_LEVELS.first) return;
   const why = `its cluster has version level ${level}, and this version needs ${VERSION_LEVELS.first}`;
-  throw new DataDirectoryRefused(`Cannot use data directory "${directory}": ${why}. ${UPGRADE_ADVICE}`);
+  // An old cluster lists a node that joins before the node can see the level. The upgrade would wait for that node.
+  const leave = image.nodes.size > 1 ? '. If this node has only just joined, first remove it with "barnabas cluster remove ID"' : "";
+  throw new DataDirectoryRefused(`Cannot use data directory "${directory}": ${why}. ${UPGRADE_ADVICE}${leave}`);
 }
 
 /** Refuses a stored Raft log that never reaches the first level. @throws {DataDirectoryRefused} @throws {UnreadableMetadata} */

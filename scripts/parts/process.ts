@@ -24,9 +24,19 @@ export interface CommandOptions {
   readonly onOutput?: (text: string) => void;
 }
 
+/** Makes Ctrl-C and SIGTERM end all commands. The signal alone would miss those in other process groups, such as the workers of `bun test`. */
+export function stopCommandsAtSignals(): void {
+  for (const [name, exitCode] of [["SIGINT", 130], ["SIGTERM", 143]] as const) {
+    process.on(name, () => {
+      signal(processTree(process.pid).slice(1), "SIGTERM");
+      process.exit(exitCode);
+    });
+  }
+}
+
 export async function runCommand(command: string, { limitMs, niceness, env, onOutput }: CommandOptions): Promise<Finished> {
   const startedAt = performance.now();
-  // The command stays in this session. Linux compares priorities only within a session, and Ctrl-C reaches the command by itself.
+  // The command stays in this session, because Linux compares priorities only within a session.
   const child = Bun.spawn(["nice", "-n", String(niceness), "sh", "-c", `exec 2>&1; ${command}`], {
     cwd: ROOT,
     env: { ...process.env, ...env, PATH: `${join(ROOT, "node_modules/.bin")}${delimiter}${process.env["PATH"]}` },

@@ -82,9 +82,15 @@ interface Walked {
  * value.
  */
 function walked(flags: Flags, words: readonly string[]): Walked {
-  // `parseArgs` would take a negative number for flags.
-  const unsigned = words.map((word) => word.replace(/^-(?=\d)/, ""));
-  const parsed = parseArgs([...unsigned, CURSOR], { ...parseOptionsOf(flags), collect: [] });
+  const options = { ...parseOptionsOf(flags), collect: [] };
+  const needsValue = (word: string) => Object.keys(flags).some((name) => parseArgs([word, CURSOR], options)[name] === CURSOR);
+  // `parseArgs` would take a negative number for flags, and accepts no value that is empty or begins with a dash.
+  const plain: string[] = [];
+  for (const word of words) {
+    const isMisread = /^-\d/.test(word) || /^-|^$/.test(word) && needsValue(plain.at(-1) ?? "");
+    plain.push(isMisread ? `.${word}` : word);
+  }
+  const parsed = parseArgs([...plain, CURSOR], options);
   const names = Object.keys(flags).filter((name) => parsed[name] !== undefined && parsed[name] !== false);
   return {
     waiting: names.find((name) => parsed[name] === CURSOR) ?? null,

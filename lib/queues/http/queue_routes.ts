@@ -55,6 +55,12 @@ const deadLetterProblems = new NodeQuery(
 export function queueRoutes(api: Api, node: QueueSources): void {
   localQueues.serve(api, node);
   deadLetterProblems.serve(api, node);
+  listQueues(api, node);
+  getQueue(api, node);
+  putQueue(api, node);
+}
+
+function listQueues(api: Api, node: QueueSources): void {
   api.add({
     method: "get",
     path: "/v1/queues",
@@ -76,7 +82,9 @@ export function queueRoutes(api: Api, node: QueueSources): void {
     const { rows, nextCursor } = pageByText(all.values(), ({ groupId }) => groupId, { limit });
     return { status: 200, body: { queues: rows, complete: coversAllShards(node.services, answers.values()), missingNodes, nextCursor } };
   });
+}
 
+function getQueue(api: Api, node: QueueSources): void {
   api.add({
     method: "get",
     path: "/v1/queues/{group}",
@@ -90,7 +98,9 @@ export function queueRoutes(api: Api, node: QueueSources): void {
     answers: { 200: "The queue" },
     problems: [404],
   }, async ({ params, ...call }) => ({ status: 200, body: await detailOf(node, params.group, call) }));
+}
 
+function putQueue(api: Api, node: QueueSources): void {
   api.add({
     method: "put",
     path: "/v1/queues/{group}",

@@ -192,6 +192,7 @@ describe("completion", () => {
     expect(await completed("to")).toEqual(["topic", ""]);
     expect(await completed("topic", "add")).toEqual(["add-partitions", ""]);
     expect(await completed("topic", "describe", "or")).toEqual(["orders", ""]);
+    for (const key of ["", "--format", "-1"]) expect(await completed("produce", "-k", key, "or")).toEqual(["orders", ""]);
     expect(await completed("topic", "create", "x", "--part")).toEqual(["--partitions", ""]);
     expect(await completed("topic", "create", "x", "--config=retention.m")).toEqual(["--config=retention.ms", ""]);
     expect(await completed("serve", "--log-level", "")).toEqual(["debug", "info", "warn", "error", ""]);

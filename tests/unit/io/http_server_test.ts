@@ -34,7 +34,7 @@ const statusesOf = (socket: FakeSocket) => [...textOf(socket).matchAll(/HTTP\/1\
 test("HttpServer finds the same requests wherever the bytes are split", async () => {
   const requests = `${
     post("Content-Length: 3")
-  }abc\r\n${CHUNKED}2;x=1\r\nde\r\n1\r\nf\r\n0\r\n\r\nGET http://b:1/\xc3\xa9 HTTP/1.0\r\n\r\n`;
+  }abc\r\n${CHUNKED}2;x=1\r\nde\r\n1;y="a\\"b"\r\nf\r\n0\r\n\r\nGET http://b:1/\xc3\xa9 HTTP/1.0\r\n\r\n`;
   const { time, connect } = startServer(echo);
   for (let at = 0; at < requests.length; at++) {
     const socket = connect(requests.slice(0, at));

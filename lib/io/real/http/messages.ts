@@ -14,8 +14,8 @@ const DEFAULT_HOST = "localhost";
 
 const REQUEST_LINE = /^([A-Z]{1,20}) (?:https?:\/\/([^/ ]+))?(\/[!-~\x80-\xff]*) HTTP\/1\.([01])$/;
 const HEADER_LINE = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)$/;
-/** A proxy could take the line end after an unclosed quote for a part of the extension. */
-const CHUNK_LINE = /^([\da-f]{1,16})(?:;[\w!#$%&'*+.^`|~-]+(?:=[\w!#$%&'*+.^`|~-]+|="[\t !#-[\]-~]*")?)*$/i;
+/** A proxy could take the line end after an unclosed quote for a part of the extension. Like llhttp, this accepts no spaces around a name. */
+const CHUNK_LINE = /^([\da-f]{1,16})(?:;[\w!#$%&'*+.^`|~-]+(?:=[\w!#$%&'*+.^`|~-]+|="(?:[\t !#-[\]-~]|\\[\t -~])*")?)*$/i;
 const HOST = /^(?:[\w.~-]+|\[[\da-f:.]+\])(?::\d*)?$/i;
 /** The Fetch API cannot represent these. */
 const FORBIDDEN_METHODS = ["CONNECT", "TRACE", "TRACK"];

@@ -118,7 +118,9 @@ export const offsetOfAnchor = ({ baseOffset, lastOffsetDelta }: AnchorBatch): nu
 /** Returns whether `fetched`, which was read at the anchor's offset, begins with another batch. Compaction may have changed the anchor. */
 export function isReplaced(anchor: AnchorBatch, fetched: Uint8Array): boolean {
   const found = readBatchHeader(fetched);
-  const isRemoved = found.baseOffset > offsetOfAnchor(anchor);
+  // Compaction may leave an empty batch without a producer in the place of removed ones.
+  const isFiller = found.recordCount === 0 && found.producerId < 0;
+  const isRemoved = isFiller || found.baseOffset > offsetOfAnchor(anchor);
   const hasSameOffsets = found.baseOffset === anchor.baseOffset && found.lastOffsetDelta === anchor.lastOffsetDelta;
   const isCompacted = found.producerId === anchor.producerId && (found.recordCount < anchor.recordCount || hasDeleteHorizon(found));
   return !isRemoved && !(hasSameOffsets && (found.crc === anchor.crc || isCompacted));

@@ -12,12 +12,14 @@ import {
   forEachBatch,
   gapBatches,
   isControl,
+  isReplaced,
   lastOffsetOf,
   type NewBatch,
   patchBaseOffset,
   readBatchHeader,
   recordsOfCopy,
 } from "../../../../lib/protocol/mod.ts";
+import { emptyBatch } from "../../../../lib/storage/cleanup/compacted_batch.ts";
 
 const record = (offsetDelta: number, value = 1) => ({ key: null, value: Uint8Array.of(value), timestamp: 5, offsetDelta });
 const batch = (baseOffset: number, more: Partial<NewBatch> = {}) => encodeBatch({ baseOffset, records: [record(0), record(1)], ...more });
@@ -74,4 +76,10 @@ test("batchesFrom() leaves out the first offsets, and keeps the others, the comp
   expect(recordsOfCopy(rest)).toMatchObject([{ offset: 2, value: Uint8Array.of(9), timestamp: 5 }, { offset: 3 }]);
   expect(readBatchHeader(rest)).toMatchObject({ attributes: readBatchHeader(copied!).attributes, baseSequence: 77 });
   expect(batchesFrom([...gapBatches(0, 9)][0]!, 4)).toEqual([...gapBatches(4, 9)]);
+});
+
+test("isReplaced() tells other records at the anchor from what compaction leaves there", () => {
+  const anchor = readBatchHeader(marker(14, "commit", 7));
+  const found = [marker(14, "commit", 7), emptyBatch(14, 15, 0), emptyBatch(12, 16, 0), batch(15), batch(14), marker(14, "abort", 8)];
+  expect(found.map((bytes) => isReplaced(anchor, bytes))).toEqual([false, false, false, false, true, true]);
 });

@@ -35,8 +35,10 @@ export async function locate(round: Round, topics: readonly MirroredTopic[]): Pr
     const row = columns.map((column) => column[at]);
     if (row.includes(null)) return;
     const [targetStart, position, start, stableEnd, end] = row as [number, number, number, number, number];
+    // The source may have returned with an old disk. A copy that ends in a gap has no anchor that would show this.
+    const hasGoneBack = start < copy.start;
     Object.assign(copy, { targetStart, start, stableEnd: Math.max(start, stableEnd), end: Math.max(start, end) });
-    if (position !== copy.position || position > copy.end) await compare(round, topic, copy, position);
+    if (position !== copy.position || position > copy.end || hasGoneBack) await compare(round, topic, copy, position);
     if (copy.failure === null) located.push(copy);
   });
   return located;

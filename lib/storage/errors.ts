@@ -53,5 +53,5 @@ export class DataDirectoryRefused extends Error {
   override readonly name = "DataDirectoryRefused";
 }
 
-/** What to do with the data of an executable from before the first release (decision 100). */
+/** Advice for a data directory that an executable before commit 2d417b88 has written (decision 100). */
 export const UPGRADE_ADVICE = 'Start all nodes with the executable of commit 2d417b88 first, run "barnabas cluster upgrade", and stop them';

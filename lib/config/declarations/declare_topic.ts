@@ -4,7 +4,7 @@ import type { Setting, SettingValue } from "./setting.ts";
 
 interface Consequences {
   /**
-   * Whether a change can delete records, so that users are asked first. Describe the loss in `data_loss.ts`.
+   * Whether a change of the setting can delete records. Such a change needs a confirmation, whose text is in `data_loss.ts`.
    * With "even by default", a change of the broker settings in `synonyms` counts too, and brokers compare their defaults.
    */
   readonly deletes: "never" | "if set" | "even by default";

@@ -15,7 +15,7 @@ export const VERSION_LEVELS = {
   lineage: 7,
 } as const;
 
-/** What each level permits. Never change the row of a released level: add a level instead. */
+/** The last record type and the peer version of each level. Never change the row of a released level: add a level instead. */
 const LEVELS = [
   { level: 5, lastRecordId: 27, peerVersion: 9 },
   { level: 6, lastRecordId: 29, peerVersion: 10 },

@@ -16,6 +16,11 @@ const notServed: Readonly<Record<string, string>> = {};
  */
 const COUNTS_OTHER_RECORDS = "Test848RegexBrokerResolves";
 const ATTEMPTS_MAX = 5;
+/**
+ * TestShareGroupETL expects that no record reaches the delivery limit. But it stops six consumers, which release what they have fetched, and
+ * one of them releases three more times. With the default of 5, most runs need the last delivery, and a few drop a record, as the protocol demands.
+ */
+const DELIVERIES_MAX = 20;
 const SHARE_TESTS = "TestShareGroup";
 /** If set, only the tests of share groups run. They take seconds. */
 const onlyShareTests = process.env["FRANZ_GO_ONLY_SHARE_GROUPS"] === "1";
@@ -24,7 +29,7 @@ let broker: BrokerUnderTest;
 let folder: string;
 beforeAll(async () => {
   folder = await franzGoTests();
-  broker = await startBroker();
+  broker = await startBroker(["--set", `group.share.delivery.count.limit=${DELIVERIES_MAX}`]);
 }, 900_000);
 afterAll(() => broker?.stop());
 

@@ -22,9 +22,9 @@ export const executable = resolve(import.meta.dir, "../../../dist/barnabas");
 export const testsCluster = process.env["COMPAT_CLUSTER"] === "1";
 
 /** Starts three nodes with `dist/barnabas cluster start`. */
-async function startCluster(directory: string): Promise<BrokerUnderTest> {
+async function startCluster(directory: string, flags: readonly string[]): Promise<BrokerUnderTest> {
   const errors = join(directory, "stderr.log");
-  const child = Bun.spawn([executable, "cluster", "start", "--data", join(directory, "data")], {
+  const child = Bun.spawn([executable, "cluster", "start", "--data", join(directory, "data"), ...flags], {
     stdin: "ignore",
     stdout: "pipe",
     stderr: Bun.file(errors),
@@ -48,7 +48,7 @@ export async function startBroker(flags: readonly string[] = []): Promise<Broker
   const foreign = process.env["COMPAT_BOOTSTRAP"];
   if (foreign) return { bootstrap: foreign, pid: null, directory: "", stop: () => Promise.resolve() };
   const directory = await mkdtemp(join(tmpdir(), "barnabas-compat-"));
-  if (testsCluster) return await startCluster(directory);
+  if (testsCluster) return await startCluster(directory, flags);
   const started = await launch(directory, flags).catch(async (error: unknown) => {
     await rm(directory, { recursive: true, force: true });
     throw error;

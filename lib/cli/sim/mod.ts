@@ -104,7 +104,7 @@ Seeds are only valid for the same version; scripts also work with later versions
         value: "N",
         default: 100,
         min: 0,
-        help: "run every Nth seed twice and compare the results; 0 disables this",
+        help: "run every Nth seed, and a single run, twice and compare the results; 0 disables this",
       },
     },
     arguments: {},
@@ -176,13 +176,14 @@ class Session {
   async single(plan: Plan, why: string | null): Promise<SuiteReport> {
     const { io, out } = this.#context;
     const { trace } = this.#flags;
+    const twice = this.#flags["twice-every"] > 0;
     if (why !== null) this.#introduce(plan, why);
     const startedAt = io.clock.mono();
-    const result: RunResult = await runPlan(this.#suite, plan, this.#watch, { twice: true, trace });
+    const result: RunResult = await runPlan(this.#suite, plan, this.#watch, { twice, trace });
     const ms = io.clock.mono() - startedAt;
     if (trace && !out.isJson) await out.data(result.lines.map((line) => `${line}\n`).join(""));
     const tally = new Tally();
-    tally.add(plan, result, true);
+    tally.add(plan, result, twice);
     return suiteReport(this.#name, plan.seed, tally, ms, await this.#reported(tally.failures), result);
   }
 

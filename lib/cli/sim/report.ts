@@ -72,17 +72,14 @@ export function reportText(out: Output, { suite, firstSeed, seeds, ...sums }: Su
   const pairs = (values: Readonly<Record<string, number>>): string =>
     Object.entries(values).map(([name, count]) => `${name} ${number(count)}`).join(", ");
   const seedsText = `${number(seeds)}, from ${firstSeed}: ${number(sums.seedsPerMinute)}/min; ${number(sums.twice)} of them twice`;
+  const speed = `: ${number(virtualMs / Math.max(1, ms))} times as fast`;
+  const repetition = sums.twice > 0 ? ", twice" : "";
   return out.fields([
     ["Suite", suite],
     hash === undefined ? ["Seeds", seedsText] : ["Seed", String(firstSeed)],
     ...hash === undefined ? [] : [["Hash", hash] as const],
     ["Events", number(sums.events)],
-    [
-      "Time",
-      `${durationText(virtualMs)} virtual in ${durationText(ms)}${
-        hash === undefined ? `: ${number(virtualMs / Math.max(1, ms))} times as fast` : ", twice"
-      }`,
-    ],
+    ["Time", `${durationText(virtualMs)} virtual in ${durationText(ms)}${hash === undefined ? speed : repetition}`],
     ["Counts", pairs(counts)],
     ["Coverage", pairs(coverage)],
     ["Verdict", sums.failed === 0 ? "held" : hash === undefined ? `violated by ${counted(sums.failed, "seed")}` : "violated"],

@@ -60,6 +60,11 @@ test("sim --seeds runs a range, --suite all every suite", async () => {
   ]]);
 });
 
+test("sim runs a single seed twice, except with --twice-every 0", async () => {
+  const twiceWith = async (...flags: string[]) => suitesOf((await sim(held, {}, "--seed", "1", "--json", ...flags)).out)[0].twice;
+  expect([await twiceWith(), await twiceWith("--twice-every", "0")]).toEqual([1, 0]);
+});
+
 test("sim --for runs new seeds until its time is over", async () => {
   const [{ firstSeed, failed }] = suitesOf((await sim(held, {}, "--for", "20ms", "--json")).out);
   expect(firstSeed).toBeGreaterThan(1_700_000_000_000);

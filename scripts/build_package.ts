@@ -78,6 +78,8 @@ async function declarations(directory: string): Promise<void> {
         ...own.compilerOptions,
         paths: undefined,
         noEmit: false,
+        // `npm run ok` checks the types.
+        noCheck: true,
         declaration: true,
         emitDeclarationOnly: true,
         stripInternal: true,

@@ -8,6 +8,7 @@ import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { compileJava, javaAvro } from "../../support/processes/install.ts";
 import { mustRun } from "../../support/processes/process.ts";
 import { generateSchema } from "./schemas.ts";
+import { JAVA } from "../../support/processes/java.ts";
 
 const folder = ownFolder("barnabas-avro-");
 let classPath: string;
@@ -18,7 +19,7 @@ afterAll(() => removeFolder(folder));
 
 async function askJava(lines: readonly (readonly unknown[])[]): Promise<string[]> {
   const stdin = lines.map((line) => line.join("\t")).join("\n");
-  const { stdout } = await mustRun(["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath, "Verdicts"], { stdin });
+  const { stdout } = await mustRun([...JAVA, "-cp", classPath, "Verdicts"], { stdin });
   return stdout.split("\n");
 }
 

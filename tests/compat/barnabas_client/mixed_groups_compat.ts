@@ -12,6 +12,7 @@ import { onEachCluster } from "../support/clusters.ts";
 import { javaTools, nodePackage } from "../../support/processes/install.ts";
 import { mustRun } from "../../support/processes/process.ts";
 import { io, soon, topicFor } from "../../support/client/scenarios/support.ts";
+import { JAVA } from "../../support/processes/java.ts";
 
 /** A group member with another client: a process that prints a JSON line for every event. */
 interface Stranger {
@@ -154,7 +155,7 @@ onEachCluster((bootstrap) => {
       share([assignor as Assignor], (topic, groupId) =>
         stranger(
           [
-            ...["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", classPath, "org.apache.kafka.tools.VerifiableConsumer"],
+            ...[...JAVA, "-cp", classPath, "org.apache.kafka.tools.VerifiableConsumer"],
             ...["--bootstrap-server", bootstrap(), "--topic", topic, "--group-id", groupId, "--reset-policy", "earliest"],
             ...["--assignment-strategy", `org.apache.kafka.clients.consumer.${strategy}`],
           ],

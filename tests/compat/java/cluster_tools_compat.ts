@@ -7,6 +7,7 @@ import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { testsCluster } from "../../support/processes/broker.ts";
 import { javaTools } from "../../support/processes/install.ts";
 import { mustRun } from "../../support/processes/process.ts";
+import { JAVA } from "../../support/processes/java.ts";
 
 const MINUTE = 60_000;
 
@@ -15,7 +16,7 @@ let cluster: ElasticCluster;
 
 /** Runs a tool, and returns its output. @param line has no spaces inside arguments. `$SERVER` stands for the flag that names the cluster. */
 async function tool(name: string, line: string): Promise<string> {
-  const java = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", await javaTools()];
+  const java = [...JAVA, "-cp", await javaTools()];
   const flags = line.replace("$SERVER", `--bootstrap-server ${cluster.address(1)}`).split(" ");
   return (await mustRun([...java, `org.apache.kafka.tools.${name}`, ...flags], { cwd: directory, timeoutMs: 90_000 })).stdout;
 }

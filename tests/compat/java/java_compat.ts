@@ -9,6 +9,7 @@ import { linesUntil } from "../../support/lines.ts";
 import { type BrokerUnderTest, fresh, startBroker, testsCluster } from "../../support/processes/broker.ts";
 import { compileJava, javaTools } from "../../support/processes/install.ts";
 import { mustRun, run, type RunOptions } from "../../support/processes/process.ts";
+import { JAVA } from "../../support/processes/java.ts";
 
 const classes = {
   topics: "org.apache.kafka.tools.TopicCommand",
@@ -53,14 +54,7 @@ afterAll(async () => {
   await rm(scratch, { recursive: true, force: true });
 });
 
-/** Each tool runs for about a second. The full logger and the compiler would take half of that time. */
-const QUICK_START = [
-  "-XX:TieredStopAtLevel=1",
-  "-XX:CompileThresholdScaling=10",
-  "-XX:+UseSerialGC",
-  "-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
-];
-const java = (option: string) => ["java", "-Xmx256m", ...QUICK_START, option, "-cp", classPath];
+const java = (option: string) => [...JAVA, option, "-cp", classPath];
 const command = (name: keyof typeof classes, flags: readonly string[]) => [
   ...java(`-XX:SharedArchiveFile=${sharedClasses}`),
   classes[name],
@@ -162,7 +156,7 @@ scenario("ConsumerGroupCommand lists, describes, resets and deletes a group", as
 
 scenario("KafkaShareConsumer acknowledges implicitly and explicitly, keeps to a record limit and renews locks", async () => {
   const compiled = await compileJava(join(import.meta.dir, "ShareGroups.java"), scratch, classPath);
-  await mustRun(["java", "-Xmx256m", ...QUICK_START, "-cp", compiled, "ShareGroups"], {
+  await mustRun([...JAVA, "-cp", compiled, "ShareGroups"], {
     env: { BOOTSTRAP: broker.bootstrap },
     timeoutMs: 120_000,
   });

@@ -6,6 +6,7 @@ import { ownFolder, removeFolder } from "../../support/own_folder.ts";
 import { type BrokerUnderTest, fresh, startBroker, testsCluster } from "../../support/processes/broker.ts";
 import { compileJava, jar, javaTools } from "../../support/processes/install.ts";
 import { mustRun, run } from "../../support/processes/process.ts";
+import { JAVA } from "../../support/processes/java.ts";
 
 const SCENARIOS = ["isolation", "offsets", "fencing", "timeout", "consecutive"];
 const MINUTE = 60_000;
@@ -21,7 +22,7 @@ afterAll(async () => {
   removeFolder(folder);
 });
 
-const java = (path: string, ...flags: readonly string[]) => ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", path, ...flags];
+const java = (path: string, ...flags: readonly string[]) => [...JAVA, "-cp", path, ...flags];
 const runScenarios = (path: string) =>
   mustRun(java(path, "Transactions", ...SCENARIOS), { env: { BOOTSTRAP: broker.bootstrap }, timeoutMs: 2 * MINUTE });
 

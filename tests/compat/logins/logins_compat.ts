@@ -14,6 +14,7 @@ import { type BrokerUnderTest, startBroker, testsCluster } from "../../support/p
 import { compileJava, franzGoProgram, javaTools, node, nodePackage, python } from "../../support/processes/install.ts";
 import { mustRun, run } from "../../support/processes/process.ts";
 import type { Attempt } from "./attempt.ts";
+import { JAVA } from "../../support/processes/java.ts";
 
 type Client = keyof typeof LOGINS;
 
@@ -182,7 +183,7 @@ let printed: Awaited<ReturnType<typeof administer>>;
 const file = (name: string): string => join(folder, name);
 const source = (name: string): string => join(import.meta.dir, name);
 const java = (main: string) => [
-  ...["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath],
+  ...[...JAVA, "-Xmx512m", "-cp", classPath],
   "-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
   `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${tokenUrl}`,
   main,

@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { type BrokerUnderTest, startBroker } from "../../support/processes/broker.ts";
 import { FRANZ_GO_VERSION, franzGo, GO_BUILD, javaTools, nodePackage, python } from "../../support/processes/install.ts";
 import { mustRun } from "../../support/processes/process.ts";
+import { JAVA } from "../../support/processes/java.ts";
 
 const page = await Bun.file(new URL("../../../docs/develop/kafka-clients.md", import.meta.url)).text();
 const EXPECTED = /```text\n([^]*?)```/.exec(page)![1]!;
@@ -47,7 +48,7 @@ test("confluent-kafka for Python", () => prints("orders.py", async () => [await 
 test("Java", () =>
   prints("Orders.java", async () => {
     const lib = dirname(await javaTools());
-    return ["java", "-cp", `${lib}/*`, "Orders.java"];
+    return [...JAVA, "-cp", `${lib}/*`, "Orders.java"];
   }), 300_000);
 
 test("Go", () =>

@@ -176,7 +176,17 @@ export async function javaAvro(): Promise<string> {
 /** Compiles a program for the Java client. Returns the class path that runs it. */
 export async function compileJava(source: string | readonly string[], directory: string, classPath: string): Promise<string> {
   await debian("javac", "openjdk-17-jdk-headless");
-  await mustRun(["javac", "-cp", classPath, "-d", directory, ...[source].flat()], { timeoutMs: 120_000 });
+  await mustRun([
+    "javac",
+    "-J-XX:TieredStopAtLevel=1",
+    "-J-XX:+UseSerialGC",
+    "-proc:none",
+    "-cp",
+    classPath,
+    "-d",
+    directory,
+    ...[source].flat(),
+  ], { timeoutMs: 120_000 });
   return `${directory}:${classPath}`;
 }
 

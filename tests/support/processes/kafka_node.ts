@@ -3,6 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { javaTools } from "./install.ts";
 import { mustRun } from "./process.ts";
+import { JAVA } from "./java.ts";
 
 export interface KafkaNode {
   readonly id: number;
@@ -16,8 +17,6 @@ export interface KafkaNode {
   /** Further lines of server.properties. They override the others. */
   readonly settings?: readonly string[];
 }
-
-const QUICK_JIT = "-XX:TieredStopAtLevel=1";
 
 export const READY = /Kafka Server started/;
 
@@ -64,8 +63,7 @@ export async function prepareKafka({ id, directory, port, controllers, heap, set
     ].join("\n"),
   );
   await mustRun([
-    "java",
-    QUICK_JIT,
+    ...JAVA,
     "-cp",
     classPath,
     "kafka.tools.StorageTool",
@@ -84,6 +82,6 @@ export async function prepareKafka({ id, directory, port, controllers, heap, set
     "-XX:InitiatingHeapOccupancyPercent=35",
   ];
   // A benchmark needs the optimizing compiler. In a test, it only takes processor time.
-  const jit = process.env.NODE_ENV === "test" ? [QUICK_JIT] : [];
+  const jit = process.env.NODE_ENV === "test" ? ["-XX:TieredStopAtLevel=1"] : [];
   return ["java", ...memory, ...jit, `-Dlog4j2.configurationFile=${logging}`, "-cp", classPath, "kafka.Kafka", properties];
 }

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { javaTools, python } from "../processes/install.ts";
 import { eachLine } from "../lines.ts";
 import type { Cluster } from "./nodes.ts";
+import { JAVA } from "../processes/java.ts";
 
 export interface Place {
   readonly cluster: Cluster;
@@ -172,7 +173,7 @@ export async function javaProducer(place: Place): Promise<Client> {
     `request.timeout.ms=${place.requestTimeoutMs}`,
   ];
   await Bun.write(config, settings.join("\n"));
-  const tool = ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", await javaTools(), "org.apache.kafka.tools.VerifiableProducer"];
+  const tool = [...JAVA, "-cp", await javaTools(), "org.apache.kafka.tools.VerifiableProducer"];
   const flags = ["--bootstrap-server", place.cluster.bootstrap, "--topic", place.topic, "--throughput", "600"];
   const command = [...tool, ...flags, "--repeating-keys", "12", "--command-config", config];
   return start("java", place, command, {}, (line, progress) => {

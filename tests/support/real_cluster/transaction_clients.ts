@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { python } from "../processes/install.ts";
 import { eachLine } from "../lines.ts";
+import { JAVA } from "../processes/java.ts";
 
 const WAIT_MS = 90_000;
 
@@ -35,7 +36,7 @@ export class Clients {
 
   /** Starts a Java program. @param classPath includes the program. */
   startJava(classPath: string, program: string, flags: readonly string[], onLine: (line: string) => void, name = program): Bun.Subprocess {
-    const java = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", `-Djava.io.tmpdir=${this.#directory}`];
+    const java = [...JAVA, `-Djava.io.tmpdir=${this.#directory}`];
     return this.start(name, [...java, "-cp", classPath, program, ...flags], onLine);
   }
 

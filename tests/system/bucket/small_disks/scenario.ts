@@ -15,6 +15,7 @@ import { BarnabasCluster, NODES } from "../../../support/real_cluster/nodes.ts";
 import { eachLine } from "../../../support/lines.ts";
 import type { SeaweedFs } from "../../../support/seaweed_fs.ts";
 import { SmallDisk } from "../../../support/small_disk.ts";
+import { JAVA } from "../../../support/processes/java.ts";
 
 const MIB = 1024 * 1024;
 const DISK_MIB = Number(process.env["SMALL_DISK_MIB"] ?? 64);
@@ -28,7 +29,6 @@ const RECORDS = 10 * RECORDS_PER_DISK;
 const STEP_MS = 90_000 + 400 * DISK_MIB;
 export const SMALL_DISKS_MS = 4 * STEP_MS;
 const SCRIPT = join(import.meta.dir, "client.py");
-const JAVA = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 
 type Clients = Awaited<ReturnType<typeof prepareSmallDisks>>;
 

@@ -4,7 +4,7 @@ import type { Part } from "../parts/part.ts";
 
 /** @param isLong whether to repeat more, as before a release. */
 export function ciParts(isLong: boolean): readonly Part[] {
-  return [...FIRST, ...builds(isLong), ...WITH_EXECUTABLE, ...CRASHES, ...otherClients(isLong), ...last(isLong)];
+  return [...FIRST, ...LONG_SUITES, ...embedded(isLong), ...WITH_EXECUTABLE, ...CRASHES, ...otherClients(isLong), ...last(isLong)];
 }
 
 function check(name: string, about: string, command: string, limitMinutes: number, more: Partial<Part> = {}): Part {
@@ -23,9 +23,8 @@ function crash(name: string, about: string, limitMinutes: number, more: Partial<
 }
 
 function seeds(suite: string, range: string): Part {
-  return check(`${suite}-seeds`, `the simulator's suite "${suite}"`, `bun main.ts sim --suite ${suite} --seeds ${range}`, 30, {
-    lane: "idle",
-  });
+  const command = `dist/barnabas sim --suite ${suite} --seeds ${range}`;
+  return check(`${suite}-seeds`, `the simulator's suite "${suite}"`, command, 30, { needs, lane: "idle" });
 }
 
 const FIRST: readonly Part[] = [
@@ -33,29 +32,36 @@ const FIRST: readonly Part[] = [
   check("install-clients", "downloads and compiles other people's clients", "bun tests/compat/run.ts --install; true", 15, {
     lane: "second",
   }),
-  seeds("failover", "1-5"),
-  seeds("transfer", "11-30"),
-  seeds("bucket", "11-16"),
   check("format", "deno fmt", "deno fmt --check", 1),
   check("lint", "deno lint", "deno lint", 1),
   check("types", "TypeScript", "tsc --noEmit -p . && tsc --noEmit -p console", 3),
   tests("quick", "unit tests, rules for the repository, smoke tests", "npm test", 8),
-  tests("system", "clusters, commands and pages, from the source code", "bun scripts/test.ts ./tests/system", 15),
-  tests("sim", "seeds, saved scripts, planted bugs, fuzzer", "bun scripts/test.ts ./tests/sim", 15),
+  check("jit", "the executable with the JIT compiler", "npm run build -- --jit && dist/barnabas sim --seed 1 && rm dist/barnabas", 2),
+  check("executable", "builds dist/barnabas", "npm run build", 5),
+];
+
+/** Makes tests start the executable instead of the source code. */
+const USE_EXECUTABLE = 'BARNABAS_EXECUTABLE="$PWD/dist/barnabas"';
+const REPLAYS = "./tests/sim/scripts_test.ts ./tests/sim/failed_seeds_test.ts";
+const NO_REPLAYS = "--path-ignore-patterns='**/{scripts,failed_seeds}_test.ts'";
+
+const LONG_SUITES: readonly Part[] = [
+  seeds("failover", "1-5"),
+  seeds("transfer", "11-30"),
+  seeds("bucket", "11-16"),
+  tests("replays", "saved scripts, and seeds that once failed", `${USE_EXECUTABLE} bun test ${REPLAYS}`, 30, { needs, lane: "idle" }),
+  tests("system", "clusters, commands and pages", `${USE_EXECUTABLE} bun scripts/test.ts ./tests/system`, 15, { needs }),
+  tests("sim", "seeds, planted bugs, fuzzer", `bun scripts/test.ts ./tests/sim ${NO_REPLAYS}`, 15),
   tests("chains", "the check of certificate chains, against OpenSSL", "bun test ./tests/sim/fuzz/chains_compat.ts", 2, {
     tools: ["openssl"],
   }),
 ];
 
-/** The brokers of these parts mostly wait, and a build leaves processor time too. */
-function builds(isLong: boolean): readonly Part[] {
+function embedded(isLong: boolean): readonly Part[] {
   const runtimes = `bun tests/system/package/runtimes/run.ts ${isLong ? "" : "--short "}node22 deno`;
-  const jit = "npm run build -- --jit && dist/barnabas sim --seed 1 && rm dist/barnabas";
   return [
     tests("runtimes", "tests in Node.js and Deno", runtimes, 15, { lane: "second" }),
     check("embed-memory", "a thousand brokers in memory", "bun tests/system/embed/rounds.ts 1000", 10, { lane: "third" }),
-    check("jit", "the executable with the JIT compiler", jit, 2),
-    check("executable", "builds dist/barnabas", "npm run build", 5),
     check("embed-disk", "three hundred brokers on a disk", "bun tests/system/embed/rounds.ts 300 disk", 7),
   ];
 }
@@ -70,9 +76,6 @@ const WITH_EXECUTABLE: readonly Part[] = [
     lane: "second",
   }),
   tests("model", "the model of the election", "bun test ./tests/sim/model/election_model.ts", 25, { lane: "idle", tools: ["spin", "cc"] }),
-  tests("pages", "the commands of the pages", 'BARNABAS_EXECUTABLE="$PWD/dist/barnabas" bun test --timeout 60000 ./tests/system/docs', 3, {
-    needs,
-  }),
   check("release-smoke", "the test of a release", "node tests/system/package/release/smoke.mjs dist/barnabas", 3, { needs, isLong: true }),
 ];
 

@@ -1,8 +1,11 @@
-import { expect, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
-import { formatScript, parseScript, type Plan, runPlan, type SuiteName, SUITES } from "../../lib/sim/mod.ts";
+import { formatScript, parseScript, type Plan, type SuiteName, SUITES } from "../../lib/sim/mod.ts";
 import { sweepOf } from "../support/seeds.ts";
 import { FAILED_SEEDS, LATER_KNOBS, LATER_WORKLOADS } from "./failed_seeds.ts";
+import { REPLAY_MS, violationOf } from "./replay.ts";
+
+setDefaultTimeout(REPLAY_MS);
 
 const textOf = (plan: Plan): string => formatScript({ why: "", plan });
 
@@ -21,8 +24,8 @@ for (const [name, seeds] of Object.entries(FAILED_SEEDS) as [SuiteName, readonly
       for (const later of LATER_KNOBS) if (later.suite === name && later.seeds.includes(seed)) delete knobs[later.knob];
       const added = LATER_WORKLOADS.filter((later) => later.suite === name && later.seeds.includes(seed));
       const workloads = plan.workloads.filter(({ kind }) => !added.some((later) => later.kind === kind));
-      expect((await runPlan(suite, { ...plan, knobs, workloads })).violation).toBeNull();
-    }, 60_000);
+      expect(await violationOf({ ...plan, knobs, workloads })).toBeNull();
+    });
   }
 }
 

@@ -1,8 +1,11 @@
-import { expect, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { findUnknownNames, formatScript, parseScript, runPlan, SUITES } from "../../lib/sim/mod.ts";
+import { findUnknownNames, formatScript, parseScript, SUITES } from "../../lib/sim/mod.ts";
 import { sweepOf } from "../support/seeds.ts";
+import { REPLAY_MS, violationOf } from "./replay.ts";
+
+setDefaultTimeout(REPLAY_MS);
 
 const root = join(import.meta.dir, "scripts");
 const paths = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".json")).sort();
@@ -20,6 +23,6 @@ for (const path of sweepOf(paths, dirname)) {
   test(`${path} has no violation any more: ${why}`, async () => {
     // A script with unknown names would pass without testing anything.
     expect(findUnknownNames(await SUITES[plan.suite]!(), plan)).toEqual({ workloads: [], faults: [], knobs: [] });
-    expect((await runPlan(await SUITES[plan.suite]!(), plan)).violation).toBeNull();
+    expect(await violationOf(plan)).toBeNull();
   });
 }

@@ -1,7 +1,12 @@
 /** Runs the command line program as a process, as a user does. */
 import { resolve } from "node:path";
 
-const main = resolve(import.meta.dir, "../../../main.ts");
+export const FROM_SOURCE: readonly string[] = [process.execPath, resolve(import.meta.dir, "../../../main.ts")];
+/** `.ci/run` names the executable. It needs a tenth of the processor time to start, and is what users run. */
+export const NAMED_EXECUTABLE = process.env["BARNABAS_EXECUTABLE"];
+export const PROGRAM = NAMED_EXECUTABLE === undefined ? FROM_SOURCE : [NAMED_EXECUTABLE];
+/** The program as words of a shell script. */
+export const PROGRAM_WORDS = PROGRAM.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
 
 export interface Ended {
   readonly out: string;
@@ -15,7 +20,7 @@ export function start(
   stdin: "pipe" | "ignore" = "ignore",
   cwd: string = process.cwd(),
 ) {
-  return Bun.spawn([process.execPath, main, ...args], {
+  return Bun.spawn([...PROGRAM, ...args], {
     cwd,
     env: { PATH: process.env["PATH"], ...env },
     stdin,

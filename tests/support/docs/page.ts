@@ -14,12 +14,13 @@
  */
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { delimiter, join, resolve } from "node:path";
+import { delimiter, join } from "node:path";
 import type { Subprocess } from "bun";
 import { createRealIo } from "../../../lib/io/real/mod.ts";
 import { chooseFreePorts } from "../free_cluster_ports.ts";
 import { freePorts } from "../free_ports.ts";
 import { linesUntil } from "../lines.ts";
+import { PROGRAM_WORDS } from "../cli/program.ts";
 
 export interface Block {
   readonly language: string;
@@ -29,7 +30,6 @@ export interface Block {
   readonly isRun: boolean;
 }
 
-const MAIN = resolve(import.meta.dir, "../../../main.ts");
 const COMMAND_MS = 60_000;
 /** Replacement for machines without curl: prints the response for the URL in the last argument. */
 const CURL = "process.stdout.write(await (await fetch(process.argv.at(-1))).text())";
@@ -80,7 +80,7 @@ export class PageRun implements AsyncDisposable {
     const folder = await mkdtemp(join(tmpdir(), "barnabas-page-"));
     const [kafka, http] = freePorts(2);
     const run = new PageRun(folder, { kafka: kafka!, http: http! });
-    await run.#command("barnabas", `exec ${process.env["BARNABAS_EXECUTABLE"] ?? `${process.execPath} ${MAIN}`} "$@"`);
+    await run.#command("barnabas", `exec ${PROGRAM_WORDS} "$@"`);
     if (Bun.which("curl") === null) await run.#command("curl", `exec ${process.execPath} -e '${CURL}' "$@"`);
     return run;
   }

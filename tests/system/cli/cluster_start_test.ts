@@ -9,7 +9,7 @@ import { createRealIo } from "../../../lib/io/real/mod.ts";
 import { hostProcess } from "../../../lib/io/real/process.ts";
 import { chooseFreePorts } from "../../support/free_cluster_ports.ts";
 import { linesUntil } from "../../support/lines.ts";
-import { run, start } from "../../support/cli/program.ts";
+import { FROM_SOURCE, run, start } from "../../support/cli/program.ts";
 
 setDefaultTimeout(60_000);
 
@@ -158,8 +158,8 @@ test("cluster start stops all nodes when its terminal is closed", async () => {
   const directory = await folder();
   await chooseFreePorts(io, directory);
   const { promise: isReady, resolve } = Promise.withResolvers<void>();
-  const main = join(import.meta.dir, "../../../main.ts");
-  const cluster = Bun.spawn([process.execPath, main, "cluster", "start", "--data", directory], { terminal: { data: () => resolve() } });
+  // Always from the source code, which starts its nodes with another command than the executable.
+  const cluster = Bun.spawn([...FROM_SOURCE, "cluster", "start", "--data", directory], { terminal: { data: () => resolve() } });
   await isReady; // The first output follows when all nodes are ready.
   cluster.terminal!.close();
   cluster.kill("SIGHUP");

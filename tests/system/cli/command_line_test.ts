@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtemp, readdir, rm, watch } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
+import { PROGRAM } from "../../support/cli/program.ts";
 
 /** Each test starts processes, which can take long on a busy machine. */
 setDefaultTimeout(60_000);
 
-const main = resolve(import.meta.dir, "../../../main.ts");
 const folders: string[] = [];
 afterEach(async () => {
   for (const folder of folders.splice(0)) await rm(folder, { recursive: true, force: true });
@@ -19,7 +19,7 @@ async function folder(): Promise<string> {
 }
 
 function start(cwd: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) {
-  return Bun.spawn([process.execPath, main, ...args], { cwd, env, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
+  return Bun.spawn([...PROGRAM, ...args], { cwd, env, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
 }
 
 async function end(cwd: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) {

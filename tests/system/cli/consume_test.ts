@@ -14,7 +14,7 @@ import type { Context } from "../../../lib/cli/framework/context.ts";
 import type { Command } from "../../../lib/cli/framework/declare.ts";
 import { Broker } from "../../../mod.ts";
 import { runWith } from "../../support/cli/fake.ts";
-import { start } from "../../support/cli/program.ts";
+import { PROGRAM_WORDS, start } from "../../support/cli/program.ts";
 
 setDefaultTimeout(60_000);
 
@@ -155,19 +155,17 @@ describe("the program", () => {
 
   test("commits and leaves its group if standard error is a closed pipe", async () => {
     // The loop ends when the reader has closed the pipe.
-    const command = `(trap "" PIPE; while echo; do :; done; "$BUN" "$MAIN" consume orders -g piped >/dev/null) 2>&1 | true
+    const command = `(trap "" PIPE; while echo; do :; done; ${PROGRAM_WORDS} consume orders -g piped >/dev/null) 2>&1 | true
       echo "\${PIPESTATUS[0]}"`;
-    const main = new URL("../../../main.ts", import.meta.url).pathname;
-    const shell = Bun.spawn(["bash", "-c", command], { env: { ...process.env, ...env, BUN: process.execPath, MAIN: main } });
+    const shell = Bun.spawn(["bash", "-c", command], { env: { ...process.env, ...env } });
     expect(await new Response(shell.stdout).text()).toBe("0\n");
     expect(JSON.parse((await cli("group", "describe", "piped", "--json")).out)[0]).toMatchObject({ lag: 0, members: [] });
   });
 
   test("exits silently if its reader closes the pipe", async () => {
-    const command = `"$BUN" "$MAIN" consume orders --format '%v %v %v %v\\n' --quiet | head -n 1; echo "\${PIPESTATUS[0]}"`;
-    const main = new URL("../../../main.ts", import.meta.url).pathname;
+    const command = `${PROGRAM_WORDS} consume orders --format '%v %v %v %v\\n' --quiet | head -n 1; echo "\${PIPESTATUS[0]}"`;
     const shell = Bun.spawn(["bash", "-c", command], {
-      env: { ...process.env, ...env, BUN: process.execPath, MAIN: main },
+      env: { ...process.env, ...env },
       stderr: "pipe",
     });
     expect(await new Response(shell.stdout).text()).toMatch(/^v\d v\d v\d v\d\n0\n$/);

@@ -2,17 +2,17 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdir, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { listData } from "../../../lib/cli/debug/data_listing.ts";
 import { tarOf } from "../../../lib/cli/debug/tar.ts";
 import type { Io } from "../../../lib/io/mod.ts";
 import { createMemoryIo } from "../../../lib/io/memory/mod.ts";
 import { realClock } from "../../../lib/io/real/mod.ts";
 import { runWith } from "../../support/cli/fake.ts";
+import { PROGRAM } from "../../support/cli/program.ts";
 
 setDefaultTimeout(60_000);
 
-const main = resolve(import.meta.dir, "../../../main.ts");
 const SECRET = "s3cr3t-of-the-records";
 let folder = "";
 let data = "";
@@ -24,7 +24,7 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
 async function run(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
-  const child = Bun.spawn([process.execPath, main, ...args], { cwd: folder, env, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
+  const child = Bun.spawn([...PROGRAM, ...args], { cwd: folder, env, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const [out, error, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
   return { out, error, code };
 }
@@ -46,7 +46,7 @@ async function unpacked(archive: string): Promise<ReadonlyMap<string, string>> {
 
 test("debug bundle contains the state, settings and file list of a broker, but no records", async () => {
   const node = Bun.spawn(
-    [process.execPath, main, "serve", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--data", data, "--topic", "orders:2"],
+    [...PROGRAM, "serve", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--data", data, "--topic", "orders:2"],
     { cwd: folder, env: { KAFKA_SSL_KEY_PASSWORD: "hidden-one", BARNABAS_NUM_PARTITIONS: "3" }, stdout: "pipe", stderr: "ignore" },
   );
   try {

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { Broker } from "../../../mod.ts";
 import { freePort } from "../../support/free_ports.ts";
 import { runWith } from "../../support/cli/fake.ts";
+import { PROGRAM_WORDS } from "../../support/cli/program.ts";
 
 /** One of the tests starts processes, which can take long on a busy machine. */
 setDefaultTimeout(60_000);
@@ -205,14 +206,14 @@ describe("completion", () => {
 
   test("works in bash", async () => {
     const script = (await cli("completion", "bash")).out;
-    const press = `barnabas() { "$BUN" "$MAIN" "$@"; }
+    const press = `barnabas() { ${PROGRAM_WORDS} "$@"; }
 ${script}
 press() { COMP_WORDS=("$@"); COMP_CWORD=$(( $# - 1 )); _barnabas 2>/dev/null; printf '%s,' "\${COMPREPLY[@]}"; echo; }
 press barnabas topic desc
 press barnabas topic describe or
 press barnabas serve --log-level = d`;
     const bash = Bun.spawn(["bash", "-c", press], {
-      env: { ...process.env, ...env, BUN: process.execPath, MAIN: new URL("../../../main.ts", import.meta.url).pathname },
+      env: { ...process.env, ...env },
       stdout: "pipe",
       stderr: "pipe",
     });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { KafkaError, type OutgoingRecord, type ProducerApi, type ProducerOptions } from "../../../lib/client/mod.ts";
 import { Broker } from "../../../mod.ts";
 import { runWith, type World } from "../../support/cli/fake.ts";
-import { finished, run, start } from "../../support/cli/program.ts";
+import { finished, PROGRAM_WORDS, run, start } from "../../support/cli/program.ts";
 
 setDefaultTimeout(60_000);
 
@@ -145,10 +145,9 @@ describe("the program", () => {
   });
 
   test("exits silently if the reader of a large topic closes the pipe", async () => {
-    const main = new URL("../../../main.ts", import.meta.url).pathname;
-    const command = `"$BUN" "$MAIN" consume large --quiet | head -n 1; echo "\${PIPESTATUS[0]}"`;
+    const command = `${PROGRAM_WORDS} consume large --quiet | head -n 1; echo "\${PIPESTATUS[0]}"`;
     const shell = Bun.spawn(["bash", "-c", command], {
-      env: { ...process.env, ...env, BUN: process.execPath, MAIN: main },
+      env: { ...process.env, ...env },
       stderr: "pipe",
     });
     expect(await new Response(shell.stdout).text()).toMatch(/^0 y+\n0\n$/);

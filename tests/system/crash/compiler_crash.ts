@@ -3,10 +3,9 @@
  * COMPILER_ROUNDS (1) multiplies the number of seeds. See docs/decisions/33.
  */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { executable } from "../../support/processes/broker.ts";
+import { FROM_SOURCE } from "../../support/cli/program.ts";
 
-const SOURCE = [process.execPath, join(import.meta.dir, "../../../main.ts")];
 /** Number of seeds for each suite. Each suite takes a few seconds. */
 const SEEDS = { raft: 20, peers: 7, metadata: 7, storage: 10, broker: 10, cluster: 3, failover: 1, unclean: 1 };
 const rounds = Number(process.env["COMPILER_ROUNDS"] ?? 1);
@@ -23,7 +22,7 @@ async function simulate(program: readonly string[], flags: readonly string[]): P
 }
 
 async function expectSameReport(flags: readonly string[]): Promise<Record<string, unknown>> {
-  const [compiled, source] = await Promise.all([simulate([executable], flags), simulate(SOURCE, flags)]);
+  const [compiled, source] = await Promise.all([simulate([executable], flags), simulate(FROM_SOURCE, flags)]);
   expect(compiled).toEqual(source);
   expect(compiled["events"]).toBeGreaterThan(0);
   return compiled;

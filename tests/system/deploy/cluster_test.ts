@@ -10,6 +10,7 @@ import { Admin, Consumer, Producer } from "../../../mod.ts";
 import { eventually } from "../../support/wait.ts";
 import { freePort } from "../../support/free_ports.ts";
 import { linesUntil } from "../../support/lines.ts";
+import { PROGRAM_WORDS } from "../../support/cli/program.ts";
 
 setDefaultTimeout(120_000);
 
@@ -20,7 +21,7 @@ let folder = "";
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), "barnabas-deploy-cluster-"));
   const path = join(folder, "barnabas");
-  await writeFile(path, `#!/bin/sh\nexec "${process.execPath}" "${join(root, "main.ts")}" "$@"\n`);
+  await writeFile(path, `#!/bin/sh\nexec ${PROGRAM_WORDS} "$@"\n`);
   await chmod(path, 0o755);
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));

@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { SECRET_FILES } from "../../../lib/config/mod.ts";
 import { Broker } from "../../../mod.ts";
 import { runWith } from "../../support/cli/fake.ts";
+import { PROGRAM_WORDS } from "../../support/cli/program.ts";
 
 /** Each test starts processes, which can be slow on a busy machine. */
 setDefaultTimeout(60_000);
@@ -18,7 +19,7 @@ let folder = "";
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), "barnabas-deploy-"));
   const path = join(folder, "barnabas");
-  await writeFile(path, `#!/bin/sh\nexec "${process.execPath}" "${join(root, "main.ts")}" "$@"\n`);
+  await writeFile(path, `#!/bin/sh\nexec ${PROGRAM_WORDS} "$@"\n`);
   await chmod(path, 0o755);
   await writeFile(join(folder, "mountpoint"), '#!/bin/sh\n[ "$2" = "$MOUNTED" ]\n', { mode: 0o755 });
   for (const tool of ["kafka-topics.sh", "rpk", "nc"]) await symlink(join(root, "deploy/docker/probe"), join(folder, tool));

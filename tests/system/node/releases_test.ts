@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { VERSION_LEVEL_MAX } from "../../../lib/state/mod.ts";
 import { Admin, type ClientOptions, Consumer, Producer, ShareConsumer } from "../../../mod.ts";
 import { ALICE, ALICE_READS, filesIn, RELEASES, serve, temporaryDirectory, unpack } from "../../support/node/release_fixture.ts";
+import { PROGRAM } from "../../support/cli/program.ts";
 
-const PROGRAM = [process.execPath, join(import.meta.dirname, "../../../main.ts")];
 const TOO_OLD = ["level_1.json.br", "level_2.json.br"];
 const SUPPORTED = readdirSync(RELEASES).filter((file) => !TOO_OLD.includes(file));
 

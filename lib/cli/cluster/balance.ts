@@ -78,7 +78,7 @@ export const balance = command({
   summary: "even out replicas, bytes and leaders now, or show the plan",
   details: `The cluster does this by itself, unless "balance.enable" is false. This command starts at once, and shows the
 progress. A topic whose replicas were placed by hand is pinned: it moves only if a node leaves or is gone.
-See docs/operate/scaling.md.`,
+If a broker is down, the command waits ${PATIENCE_MS / 1_000} s for it. See docs/operate/scaling.md.`,
   connects: true,
   endsWhenInterrupted: true,
   json: "nodes, runningCount, planned (topic, partition, from, to, bytes, reason), isComplete, waitsFor, obstacles, pinned",
@@ -101,16 +101,22 @@ See docs/operate/scaling.md.`,
     for (const topic of flags.pin) await api.pin(topic, true);
     for (const topic of flags.unpin) await api.pin(topic, false);
     const isOnlyShown = flags["dry-run"] || changesPins;
-    const result = isOnlyShown ? await api.balance("GET") : await api.follow(
-      "POST",
-      (now) => now.runningCount + now.planned.length === 0 ? null : movesText(now),
-      ({ isOutage }) => isOutage ? "A broker is down or does not answer" : null,
-      "Moves that have started continue",
-    );
+    const result = isOnlyShown ? await api.balance("GET") : await balanceNow(api, context);
     await context.out.result(result, () => report(context.out, result));
     if (!isOnlyShown && (result.isOutage || result.obstacles.length > 0)) throw new CommandFailed("");
   },
 });
+
+/** Runs moves until none is left. Waits a moment for a missing broker, because the command often follows the start of a node. */
+function balanceNow(api: BalanceApi, { io: { clock } }: Context): Promise<Responses.Balance> {
+  const patientUntil = clock.mono() + PATIENCE_MS;
+  const progressOf = (now: Responses.Balance) => {
+    if (hasMoves(now)) return movesText(now);
+    return now.isOutage && clock.mono() < patientUntil ? "Waiting for a broker that is down or does not answer" : null;
+  };
+  const problemOf = (now: Responses.Balance) => now.isOutage && hasMoves(now) ? "A broker is down or does not answer" : null;
+  return api.follow("POST", progressOf, problemOf, "Moves that have started continue");
+}
 
 export const remove = command({
   name: "remove",
@@ -167,6 +173,8 @@ function removalText({ nodes, obstacles }: Responses.Balance, ids: readonly numb
   return [states.join(". "), ...obstacles.filter(({ node }) => ids.includes(node)).map(({ message }) => visible(message))].join("\n");
 }
 
+const hasMoves = ({ runningCount, planned }: Responses.Balance): boolean => runningCount + planned.length > 0;
+
 function movesText({ runningCount, planned, isComplete }: Responses.Balance): string {
   const bytes = sizeText(sumOf(planned, (move) => move.bytes));
   return `${counted(runningCount, "move")} running, ${isComplete ? "" : "at least "}${planned.length} planned (${bytes})`;
@@ -179,12 +187,13 @@ function stateOf({ isLeaving, isFenced, isBroker }: NodeLoad): string {
 }
 
 function report(out: Output, balance: Responses.Balance): string {
-  const { nodes, planned, runningCount, isOutage, waitsFor, obstacles, pinned } = balance;
+  const { nodes, planned, isOutage, waitsFor, obstacles, pinned } = balance;
   const right = (title: string) => ({ title, align: "right" as const });
   const size = (bytes: number | null) => bytes === null ? null : sizeText(bytes);
-  const isIdle = planned.length + runningCount === 0;
+  const isIdle = !hasMoves(balance);
   const idleText = isOutage || obstacles.length > 0 ? "No move is planned" : "The cluster is balanced";
-  const waitText = isOutage ? waitsFor ?? "Nothing is balanced while a broker does not answer" : waitsFor;
+  const isBrokerSilent = isOutage && (waitsFor === null || !nodes.some(({ isFenced }) => isFenced));
+  const waitText = isBrokerSilent ? "Nothing is balanced while a broker does not answer" : waitsFor;
   const showsWait = isOutage || !isIdle;
   const notes = [
     isIdle ? idleText : movesText(balance),

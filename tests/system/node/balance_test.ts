@@ -27,6 +27,22 @@ test("cluster balance shows and runs the plan while automatic balancing is off, 
   expect(await readAll(cluster)).toEqual(inEachPartition("before"));
 });
 
+test("cluster balance waits for a broker that is starting", async () => {
+  using _clock = useSteadyClock();
+  await using cluster = await TestCluster.start({ settings });
+  const controller = cluster.controllerId;
+  const late = cluster.ids.find((id) => id !== controller)!;
+  cluster.kill(late);
+  await cluster.until(({ brokers }) => brokers.get(nodeId(late))!.fenced);
+  const { promise: waits, resolve } = Promise.withResolvers<void>();
+  const onError = (text: string) => void (text.includes("Waiting for a broker") && resolve());
+  const url = `127.0.0.1:${cluster.node(controller).adminAddress!.port}`;
+  const ended = runWith({ isReal: true, onError }, "cluster", "balance", "--url", url);
+  await Promise.race([waits, ended]);
+  await cluster.start(late);
+  expect(await ended).toMatchObject({ code: 0, out: expect.stringContaining("The cluster is balanced") });
+});
+
 test("the cluster rebuilds the replicas of a dead node, and gives it new ones when it returns", async () => {
   using _clock = useSteadyClock();
   await using cluster = await TestCluster.start({ settings: { "balance.delay.ms": "0", "balance.rebuild.after.ms": "0" } });

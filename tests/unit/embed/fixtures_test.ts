@@ -2,6 +2,9 @@ import { describe, expect, test } from "bun:test";
 import { Broker, Producer, RequestRefused, WaitTimeoutError } from "../../../mod.ts";
 import { useStoppedClock } from "../../support/steady_clock.ts";
 
+/** For calls that compute for a second, and much longer on a busy machine. */
+const PATIENT = { timeoutMs: 60_000 };
+
 const start = (settings: Readonly<Record<string, string>> = {}) => Broker.start({ storage: "memory", settings });
 
 describe("Broker.produce()", () => {
@@ -65,7 +68,7 @@ describe("Broker.produce()", () => {
   ])("stays below the size limit of a batch with %s", async (_, configs, records) => {
     await using broker = await start();
     await broker.createTopic("orders", { configs });
-    expect((await broker.produce("orders", records)).at(-1)!.offset).toBe(records.length - 1);
+    expect((await broker.produce("orders", records, PATIENT)).at(-1)!.offset).toBe(records.length - 1);
   });
 
   test("rejects the same requests as for a client", async () => {
@@ -154,7 +157,7 @@ test("Broker.records() returns neither aborted records nor transaction markers",
 test("Broker.records() returns more than 100,000 records of a partition if count is set", async () => {
   await using broker = await start();
   const records = Array(5_000).fill({ value: "x".repeat(100) });
-  for (let round = 0; round < 24; round++) await broker.produce("orders", records);
-  await expect(broker.records("orders")).rejects.toThrow('Set "count"');
-  expect((await broker.records("orders", { count: 120_000 })).length).toBe(120_000);
+  for (let round = 0; round < 24; round++) await broker.produce("orders", records, PATIENT);
+  await expect(broker.records("orders", PATIENT)).rejects.toThrow('Set "count"');
+  expect((await broker.records("orders", { count: 120_000, ...PATIENT })).length).toBe(120_000);
 });

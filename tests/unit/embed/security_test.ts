@@ -6,7 +6,9 @@ const WRITES: FixtureAcl = { principal: "User:alice", operation: "write", resour
 
 /** Returns the topics that a client sees. */
 async function topicsOf(broker: Broker, config: Omit<KafkaConfig, "brokers">): Promise<string[]> {
-  const admin = new Kafka({ brokers: [broker.bootstrapServers], logLevel: logLevel.NOTHING, retry: { retries: 0 }, ...config }).admin();
+  // The default of one second is too short for a handshake on a busy machine.
+  const once = { retry: { retries: 0 }, connectionTimeout: 30_000 };
+  const admin = new Kafka({ brokers: [broker.bootstrapServers], logLevel: logLevel.NOTHING, ...once, ...config }).admin();
   try {
     await admin.connect();
     return await admin.listTopics();

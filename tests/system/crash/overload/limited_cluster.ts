@@ -13,6 +13,11 @@ export const MEMORY_BYTES = 512 * 1024 * 1024;
 export const QUIET_TOPIC = "quiet";
 const NODES = [1, 2, 3];
 const HOST = "127.0.0.1";
+/**
+ * The nodes share two processors with the callers, and get about 40 % of one each. With this setting, a node is fenced after a silence of 2.3 s,
+ * which is the default of one second on a processor of its own.
+ */
+const SHARED_PROCESSORS = "peer.round.trip.max.ms=2000";
 
 const output = (...command: string[]): string => {
   const { success, stdout, stderr } = Bun.spawnSync(command);
@@ -101,6 +106,7 @@ export class LimitedCluster implements AsyncDisposable {
       ["--listen", `${HOST}:${kafka.port}`, "--admin", `${HOST}:${http.port}`],
       ["--data", join(directory, `data-${node}`), "--secrets", join(directory, "secrets")],
       ["--set", "schema.registry.enable=true", "--set", `schema.registry.listener=${HOST}:${registry!.port}`],
+      ["--set", SHARED_PROCESSORS],
       // All callers share one address here.
       ["--set", "max.connections.per.ip=10000", "--set", "log.retention.check.interval.ms=5000"],
     ].flat();

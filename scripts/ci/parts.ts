@@ -4,7 +4,7 @@ import type { Part } from "../parts/part.ts";
 
 /** @param isLong whether to repeat more, as before a release. */
 export function ciParts(isLong: boolean): readonly Part[] {
-  return [...FIRST, ...LONG_SUITES, ...embedded(isLong), ...WITH_EXECUTABLE, ...CRASHES, ...otherClients(isLong), ...last(isLong)];
+  return [...FIRST, ...longSuites(isLong), ...embedded(isLong), ...WITH_EXECUTABLE, ...CRASHES, ...otherClients(isLong), ...last(isLong)];
 }
 
 function check(name: string, about: string, command: string, limitMinutes: number, more: Partial<Part> = {}): Part {
@@ -42,20 +42,26 @@ const FIRST: readonly Part[] = [
 
 /** Makes tests start the executable instead of the source code. */
 const USE_EXECUTABLE = 'BARNABAS_EXECUTABLE="$PWD/dist/barnabas"';
-const REPLAYS = "./tests/sim/scripts_test.ts ./tests/sim/failed_seeds_test.ts";
-const NO_REPLAYS = "--path-ignore-patterns='**/{scripts,failed_seeds}_test.ts'";
 
-const LONG_SUITES: readonly Part[] = [
-  seeds("failover", "1-5"),
-  seeds("transfer", "11-30"),
-  seeds("bucket", "11-16"),
-  tests("replays", "saved scripts, and seeds that once failed", `${USE_EXECUTABLE} bun test ${REPLAYS}`, 30, { needs, lane: "idle" }),
-  tests("system", "clusters, commands and pages", `${USE_EXECUTABLE} bun scripts/test.ts ./tests/system`, 15, { needs }),
-  tests("sim", "seeds, planted bugs, fuzzer", `bun scripts/test.ts ./tests/sim ${NO_REPLAYS}`, 15),
-  tests("chains", "the check of certificate chains, against OpenSSL", "bun test ./tests/sim/fuzz/chains_compat.ts", 2, {
-    tools: ["openssl"],
-  }),
-];
+/** The part "system" waits for a third of its time, which the idle lane uses. */
+function longSuites(isLong: boolean): readonly Part[] {
+  const compiler = `COMPILER_ROUNDS=${isLong ? 3 : 1} bun test ./tests/system/crash/compiler_crash.ts`;
+  return [
+    seeds("failover", "1-5"),
+    seeds("transfer", "11-30"),
+    seeds("bucket", "11-16"),
+    tests("model", "the model of the election", "bun test ./tests/sim/model/election_model.ts", 25, {
+      lane: "idle",
+      tools: ["spin", "cc"],
+    }),
+    tests("compiler", "the executable against the source code", compiler, 25, { needs, lane: "idle" }),
+    tests("system", "clusters, commands and pages", `${USE_EXECUTABLE} bun scripts/test.ts ./tests/system`, 15, { needs }),
+    tests("sim", "seeds, saved scripts, planted bugs, fuzzer", `${USE_EXECUTABLE} bun scripts/test.ts ./tests/sim`, 15, { needs }),
+    tests("chains", "the check of certificate chains, against OpenSSL", "bun test ./tests/sim/fuzz/chains_compat.ts", 2, {
+      tools: ["openssl"],
+    }),
+  ];
+}
 
 function embedded(isLong: boolean): readonly Part[] {
   const runtimes = `bun tests/system/package/runtimes/run.ts ${isLong ? "" : "--short "}node22 deno`;
@@ -75,7 +81,6 @@ const WITH_EXECUTABLE: readonly Part[] = [
     needs,
     lane: "second",
   }),
-  tests("model", "the model of the election", "bun test ./tests/sim/model/election_model.ts", 25, { lane: "idle", tools: ["spin", "cc"] }),
   check("release-smoke", "the test of a release", "node tests/system/package/release/smoke.mjs dist/barnabas", 3, { needs, isLong: true }),
 ];
 
@@ -104,10 +109,8 @@ function otherClients(isLong: boolean): readonly Part[] {
   const ofCluster = isLong
     ? "COMPAT_CLUSTER=1 bun tests/compat/run.ts kafkajs librdkafka franz_go java"
     : "COMPAT_CLUSTER=1 FRANZ_GO_ONLY_SHARE_GROUPS=1 bun tests/compat/run.ts kafkajs librdkafka franz_go";
-  const compiler = `COMPILER_ROUNDS=${isLong ? 3 : 1} bun test ./tests/system/crash/compiler_crash.ts`;
   const deploy = "bun test ./tests/compat/deploy/helm/chart_compat.ts ./tests/compat/deploy/systemd_compat.ts";
   return [
-    tests("compiler", "the executable against the source code", compiler, 25, { needs, lane: "idle" }),
     tests("docker", "image and compose files", "bun test ./tests/compat/deploy/docker_compat.ts", 15, { needs, lane: "second" }),
     tests("deploy", "Helm chart and systemd unit", deploy, 7, { needs, lane: "second" }),
     check("npm-package", "the package in Node.js, with vitest and jest", "bun tests/system/package/install.ts", 15, { lane: "third" }),

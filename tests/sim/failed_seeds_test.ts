@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { formatScript, parseScript, type Plan, type SuiteName, SUITES } from "../../lib/sim/mod.ts";
 import { sweepOf } from "../support/seeds.ts";
 import { FAILED_SEEDS, LATER_KNOBS, LATER_WORKLOADS } from "./failed_seeds.ts";
-import { REPLAY_MS, violationOf } from "./replay.ts";
+import { violationOf } from "./replay.ts";
 
-setDefaultTimeout(REPLAY_MS);
+setDefaultTimeout(60_000);
 
 const textOf = (plan: Plan): string => formatScript({ why: "", plan });
 

@@ -5,9 +5,6 @@ import { join } from "node:path";
 import { formatScript, type Plan, runPlan, SUITES } from "../../lib/sim/mod.ts";
 import { NAMED_EXECUTABLE, run } from "../support/cli/program.ts";
 
-/** `.ci/run` gives the replays only spare processor time. The executable ends an endless loop itself. */
-export const REPLAY_MS = NAMED_EXECUTABLE === undefined ? 60_000 : 1_500_000;
-
 /** Returns the violation of a plan, or null. Prefers the executable, which makes the same runs in half the time (decision 33). */
 export async function violationOf(plan: Plan): Promise<string | null> {
   if (NAMED_EXECUTABLE === undefined) return (await runPlan(await SUITES[plan.suite]!(), plan)).violation;

@@ -3,9 +3,9 @@ import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { findUnknownNames, formatScript, parseScript, SUITES } from "../../lib/sim/mod.ts";
 import { sweepOf } from "../support/seeds.ts";
-import { REPLAY_MS, violationOf } from "./replay.ts";
+import { violationOf } from "./replay.ts";
 
-setDefaultTimeout(REPLAY_MS);
+setDefaultTimeout(60_000);
 
 const root = join(import.meta.dir, "scripts");
 const paths = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".json")).sort();

@@ -9,7 +9,7 @@ import { FROM_SOURCE } from "../../support/cli/program.ts";
 /** Number of seeds for each suite. Each suite takes a few seconds. */
 const SEEDS = { raft: 20, peers: 7, metadata: 7, storage: 10, broker: 10, cluster: 3, failover: 1, unclean: 1 };
 const rounds = Number(process.env["COMPILER_ROUNDS"] ?? 1);
-/** `.ci/run` gives this test only the processor time that the tests of the clients leave, so it may have to wait for their end. */
+/** `.ci/run` gives this test only the processor time that other tests leave, so it may have to wait for their end. */
 const TIMEOUT_MS = 1_200_000;
 
 /** Returns the simulator's report, without the values that depend on the speed of the machine. */
